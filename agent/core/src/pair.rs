@@ -1,10 +1,32 @@
 //! The state of one pair, and how an event passes through its parts.
 
+use crate::decide::approval::void_request;
+use crate::decide::cleanup::yield_to_outage;
+use crate::decide::compare::{compare_copy, copy_compared, copy_repaired};
+use crate::decide::drills::{apply_exports, apply_image, reconcile_drill};
+use crate::decide::planned::begin_planned;
+use crate::decide::points::{point_postponed, point_taken, request_due_point};
+use crate::decide::recovery_points::{measure_points, pin_arrived_point, points_measured};
+use crate::decide::replica::{become_leader, copy_leader_state, follow_leader};
+use crate::decide::restart::restart_nexus;
+use crate::decide::revoke::revoke_writes;
+use crate::decide::route::{follow_route, read_route};
+use crate::decide::sites::read_sites;
+use crate::decide::standing_fence::{end_refence, keep_fenced};
 use crate::decide::{DecisionState, block, handle_command};
-use crate::detect::{PairContext, WatchState};
+use crate::detect::checks::{apply_preflight, apply_warning, clear_resynced};
+use crate::detect::health::{read_account, read_health};
+use crate::detect::old_site::read_writers;
+use crate::detect::readings::{apply_reading, compare_clock, expire_readings, read_mirror, read_witness};
+use crate::detect::recovery_points::{end_choice, read_history, read_pool, record_history};
+use crate::detect::usable::follow_users;
+use crate::detect::verdict::evaluate_verdict;
+use crate::detect::{Effects, WatchState};
 use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, Refusal, Step, millis};
 use crate::problems;
 use crate::run::RunState;
+use crate::run::begin::journal_note;
+use crate::run::results::{report_role, step_ended};
 
 /// The state of one pair. Each part belongs to the module named in its comment. A recording may start with it.
 #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -43,73 +65,72 @@ impl PairState {
 
 /// A pair while one event is handled: mutable access to each of its parts.
 pub(crate) struct Pair<'a> {
-    pub context: PairContext<'a>,
+    pub context: Effects<'a>,
     pub decision: &'a mut DecisionState,
     pub run: &'a mut RunState,
 }
 
 impl Pair<'_> {
-    pub fn take(&mut self, event: Event) {
+    pub fn handle_event(&mut self, event: Event) {
         let context = &mut self.context;
-        if let Event::RouteRead { ttl_s: ttl_s @ Some(_), .. } | Event::SitesRead { ttl_s: ttl_s @ Some(_), .. } = event
-        {
-            context.watch.route_ttl_s = ttl_s;
+        if let Event::RouteRead { ttl_s: Some(ttl_s), .. } | Event::SitesRead { ttl_s: Some(ttl_s), .. } = event {
+            context.set_route_ttl(ttl_s);
         }
         match event {
-            Event::Following { leader, .. } => context.follow(leader),
-            Event::LeaderStored { records, last, state, .. } => context.copy(records, last, state),
+            Event::Following { leader, .. } => follow_leader(context, leader),
+            Event::LeaderStored { records, last, state, .. } => copy_leader_state(context, records, last, state),
             Event::Elected { predecessor, clock_apart_ms, .. } if !context.leads() => {
-                context.lead(predecessor, clock_apart_ms);
+                become_leader(context, predecessor, clock_apart_ms);
                 (*self.decision, *self.run) = (DecisionState::default(), RunState::new(context.durable, context.now));
                 self.resume(true);
             }
             Event::Elected { .. } => {}
             Event::StoreFailed { why, .. } => context.page(PageKind::Warning, why),
-            Event::StepNoted { ticket, .. } if !context.leads() => {
-                context.out.push(Command::Ack { ticket, go_on: false })
-            }
+            Event::StepNoted { ticket, .. } if !context.leads() => context.send(Command::Ack { ticket, go_on: false }),
             Event::Commanded { ticket, .. } if !context.leads() => {
                 let answer = Err(Refusal::new("this replica does not lead: repeat the command"));
-                context.out.push(Command::Answer { ticket, answer });
+                context.send(Command::Answer { ticket, answer });
             }
             Event::RouteRead { .. } | Event::Lease { .. } | Event::StepEnded { .. } if !context.leads() => {}
-            Event::Read { probe, observation, .. } => context.read(usize::from(probe), observation),
+            Event::Read { probe, observation, .. } => apply_reading(context, usize::from(probe), observation),
             Event::MirrorRead { probe, started_ms, facts, .. } => {
-                context.read_mirror(usize::from(probe), started_ms, facts)
+                read_mirror(context, usize::from(probe), started_ms, facts)
             }
-            Event::Warned { probe, warning, .. } => context.take_warning(usize::from(probe), warning),
-            Event::ClockCompared { error_ms, .. } => context.compare_clock(error_ms),
+            Event::Warned { probe, warning, .. } => apply_warning(context, usize::from(probe), warning),
+            Event::ClockCompared { error_ms, .. } => compare_clock(context, error_ms),
             Event::WitnessRead { witness, started_ms, report, speaker, .. } => {
-                context.read_witness(usize::from(witness), started_ms, report, speaker);
+                read_witness(context, usize::from(witness), started_ms, report, speaker);
             }
-            Event::Readiness { missing, .. } => context.watch.missing = Some(missing),
-            Event::SitesRead { started_ms, sites, .. } => context.read_sites(self.run, started_ms, &sites),
-            Event::RouteRead { leads, targets, .. } => match context.read_route(leads, targets) {
+            Event::Readiness { missing, .. } => context.set_missing(missing),
+            Event::SitesRead { started_ms, sites, .. } => read_sites(context, self.run, started_ms, &sites),
+            Event::RouteRead { leads, targets, .. } => match read_route(context, leads, targets) {
                 // Remove the preparation first.
                 Some(_) if context.durable.open_run().is_some() => self.run.stop(context, "the service was moved"),
-                Some(role) => context.follow_route(role),
+                Some(role) => follow_route(context, role),
                 None => {}
             },
-            Event::Exported { version, .. } => context.take_exports(version),
-            Event::Tried { broken, risks, .. } => context.take_preflight(broken, risks),
-            Event::ImageRead { image, .. } => context.take_image(image),
+            Event::Exported { version, .. } => apply_exports(context, version),
+            Event::Tried { broken, risks, .. } => apply_preflight(context, broken, risks),
+            Event::ImageRead { image, .. } => apply_image(context, image),
             Event::Lease { until_ms, holder, epoch, .. } => {
-                (context.watch.lease_until_ms, context.watch.lease_holder) = (until_ms, holder);
+                context.set_lease(until_ms, holder);
                 follow_epoch(context, epoch);
             }
-            Event::PointTaken { problem, .. } => context.point_taken(problem),
-            Event::PointPostponed { .. } => context.point_postponed(),
-            Event::HistoryRead { reading, .. } => context.read_history(reading),
-            Event::PoolRead { pool, .. } => context.read_pool(pool),
-            Event::HealthRead { site, started_ms, reading, .. } => context.read_health(site, started_ms, *reading),
-            Event::AccountRead { site, fault, .. } => context.read_account(site, fault),
-            Event::PointsMeasured { from, to, bytes, .. } => context.points_measured(from, to, bytes),
-            Event::CopyCompared { results, .. } => context.copy_compared(results),
-            Event::CopyRepaired { written_bytes, problem, .. } => context.copy_repaired(written_bytes, problem),
-            Event::WritersRead { started_ms, writers, .. } => context.read_writers(started_ms, writers),
-            Event::Refenced { outcome, .. } => context.refenced(outcome),
-            Event::StepNoted { run, step, key, value, ticket, .. } => context.note(&run, step, key, value, ticket),
-            Event::StepEnded { run, step, attempt, result, .. } => context.step_ended(&run, step, attempt, result),
+            Event::PointTaken { problem, .. } => point_taken(context, problem),
+            Event::PointPostponed { .. } => point_postponed(context),
+            Event::HistoryRead { reading, .. } => read_history(context, reading),
+            Event::PoolRead { pool, .. } => read_pool(context, pool),
+            Event::HealthRead { site, started_ms, reading, .. } => read_health(context, site, started_ms, *reading),
+            Event::AccountRead { site, fault, .. } => read_account(context, site, fault),
+            Event::PointsMeasured { from, to, bytes, .. } => points_measured(context, from, to, bytes),
+            Event::CopyCompared { results, .. } => copy_compared(context, results),
+            Event::CopyRepaired { written_bytes, problem, .. } => copy_repaired(context, written_bytes, problem),
+            Event::WritersRead { started_ms, writers, .. } => read_writers(context, started_ms, writers),
+            Event::Refenced { outcome, .. } => end_refence(context, outcome),
+            Event::StepNoted { run, step, key, value, ticket, .. } => {
+                journal_note(context, &run, step, key, value, ticket)
+            }
+            Event::StepEnded { run, step, attempt, result, .. } => step_ended(context, &run, step, attempt, result),
             Event::Commanded { by, command, ticket, .. } => {
                 // Update the state before handling the command: the approval request may have expired since the last
                 // event.
@@ -125,38 +146,38 @@ impl Pair<'_> {
 
     /// Handles the passing of time.
     pub fn settle(&mut self) {
-        self.context.expire();
+        expire_readings(&mut self.context);
         end_pause(&mut self.context);
         self.evaluate();
-        self.context.clear_resynced();
-        self.context.compare_copy();
-        self.context.record_history();
-        self.context.end_choice();
-        self.context.pin_arrived_point();
-        self.context.take_points();
-        self.context.measure_points();
+        clear_resynced(&mut self.context);
+        compare_copy(&mut self.context);
+        record_history(&mut self.context);
+        end_choice(&mut self.context);
+        pin_arrived_point(&mut self.context);
+        request_due_point(&mut self.context);
+        measure_points(&mut self.context);
         if self.context.leads() {
-            self.context.begin_planned();
+            begin_planned(&mut self.context);
         }
         self.act();
     }
 
     /// Updates the signals, the hold-down and the verdict.
     fn evaluate(&mut self) {
-        let changes = self.context.evaluate();
+        let changes = evaluate_verdict(&mut self.context);
         self.decision.follow(changes);
     }
 
     /// Does whatever the current state requires.
     fn act(&mut self) {
         if !self.context.leads() {
-            return self.context.follow_users();
+            return follow_users(&mut self.context);
         }
         self.decision.reconcile_request(self.run, &mut self.context);
-        self.context.reconcile_drill(self.run);
-        self.context.yield_to_outage(self.run);
+        reconcile_drill(&mut self.context, self.run);
+        yield_to_outage(&mut self.context, self.run);
         self.decision.prepare(self.run, &mut self.context);
-        self.context.restart_nexus();
+        restart_nexus(&mut self.context);
         let moves = self.context.durable.open_run().is_some_and(|run| !run.is_preparing());
         if self.context.durable.open_run().is_some() {
             self.run.drive(&mut self.context);
@@ -166,8 +187,8 @@ impl Pair<'_> {
             self.decision.decide(&mut self.context);
         }
         self.decision.overlap_probes(&mut self.context);
-        self.context.keep_fenced();
-        self.context.revoke_writes();
+        keep_fenced(&mut self.context);
+        revoke_writes(&mut self.context);
         problems::review(&mut self.context, self.run);
     }
 
@@ -179,32 +200,35 @@ impl Pair<'_> {
             return;
         }
         if context.rules.mode != Mode::Observe || context.durable.open_run().is_some() {
-            context.out.push(Command::HoldLease { pair: context.id });
+            context.send(Command::HoldLease { pair: context.id });
         }
         if context.durable.role_unrecorded {
-            context.report_role();
+            report_role(context);
         }
         if context.durable.moving_run().is_some() && context.durable.blocked_until_wall_ms.is_none() {
             // The crash came between the run and its block.
             block(context);
         }
-        context.void_request(match is_elected {
-            true => "a leader was elected before it was answered",
-            false => "the daemon was restarted, or its settings were reloaded, before it was answered",
-        });
+        void_request(
+            context,
+            match is_elected {
+                true => "a leader was elected before it was answered",
+                false => "the daemon was restarted, or its settings were reloaded, before it was answered",
+            },
+        );
         self.run.recheck_before_resuming(context, is_elected);
         report_stuck_again(context);
     }
 }
 
 /// If another daemon has held the lease since our last write, our next writes get a new epoch (S1).
-fn follow_epoch(pair: &mut PairContext<'_>, epoch: Option<u64>) {
+fn follow_epoch(pair: &mut Effects<'_>, epoch: Option<u64>) {
     if let Some(epoch) = epoch.filter(|epoch| *epoch > pair.durable.epoch) {
         pair.journal(Record::LeaseTakenOver { pair: pair.name(), epoch });
     }
 }
 
-fn end_pause(pair: &mut PairContext<'_>) {
+fn end_pause(pair: &mut Effects<'_>) {
     let Some(until) = pair.durable.pause.as_ref().and_then(|pause| pause.until_wall_ms) else { return };
     let now = pair.now;
     // Setting the wall clock forward must not end a pause, so both clocks must agree. After a reboot only the wall
@@ -220,7 +244,7 @@ fn end_pause(pair: &mut PairContext<'_>) {
 
 /// Pages again for stuck steps after a restart, because a crash between the record and its page may have lost the page
 /// (L2).
-fn report_stuck_again(pair: &mut PairContext<'_>) {
+fn report_stuck_again(pair: &mut Effects<'_>) {
     let Some(run) = pair.durable.open_run() else { return };
     let is_taken_back = |step: &Step| run.kind.swaps_roles() && run.is_cancelled_by(*step);
     let stuck: Vec<String> = run.stuck().filter(|step| !is_taken_back(step)).map(|step| step.to_string()).collect();

@@ -3,7 +3,8 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
-use crate::detect::{MIN_CLOCK_JUMP_MS, PairContext, SelfCheckState};
+use crate::detect::readings::widen_clock_error;
+use crate::detect::{Effects, Facts, MIN_CLOCK_JUMP_MS, SelfCheckState};
 use crate::model::{
     Command, DurablePair, Event, Now, PairId, PairName, PairPolicy, Policy, Record, Step, UNKNOWN_MS, Verdict,
 };
@@ -212,11 +213,11 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
     }
     if jump_ms > 0 {
         for id in ids(policy) {
-            visit(policy, &mut state, id, now, &mut out, |mut pair| pair.context.widen_clock_error(jump_ms));
+            visit(policy, &mut state, id, now, &mut out, |mut pair| widen_clock_error(&mut pair.context, jump_ms));
         }
     }
     match one {
-        Some((id, event)) => visit(policy, &mut state, id, now, &mut out, |mut pair| pair.take(event)),
+        Some((id, event)) => visit(policy, &mut state, id, now, &mut out, |mut pair| pair.handle_event(event)),
         None => {
             for id in ids(policy) {
                 visit(policy, &mut state, id, now, &mut out, |mut pair| pair.settle());
@@ -260,8 +261,8 @@ fn visit(
         other.map(|pair| &pair.durable)
     };
     let PairState { durable, watch, decision, run, .. } = pair;
-    let context =
-        PairContext { id, rules, policy, self_check, automatic_wall_ms, others: &others, now, durable, watch, out };
+    let facts = Facts { id, rules, policy, self_check, automatic_wall_ms, others: &others, now, durable, watch };
+    let context = Effects::new(facts, out);
     does(Pair { context, decision, run });
     // The next pair's decision counts this one.
     // The state of another replica may have fewer.
@@ -283,11 +284,12 @@ pub fn resume(policy: &Policy, mut state: State, now: Now) -> (State, Vec<Comman
         let Some(unapplied) = state.pairs.get_mut(id.at()).map(|pair| std::mem::take(&mut pair.clock_jump_ms)) else {
             continue;
         };
+        let durable = &mut state.pairs[id.at()].durable;
+        durable.invalidate_witness();
+        // A recheck made under another policy is invalid (S2).
+        durable.invalidate_recheck();
         visit(policy, &mut state, id, now, &mut out, |mut pair| {
-            pair.context.durable.invalidate_witness();
-            // A recheck made under another policy is invalid (S2).
-            pair.context.durable.invalidate_recheck();
-            pair.context.widen_clock_error(jump_ms.saturating_add(unapplied));
+            widen_clock_error(&mut pair.context, jump_ms.saturating_add(unapplied));
             pair.resume(false);
         });
     }

@@ -1,7 +1,8 @@
 //! The consents of an approval or of a forced failover, and whether they cover what is open.
 
+use super::approval::loss_limit;
 use super::gates::Initiator;
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{
     ANY_LOSS, Answer, Consent, Doubt, LossBound, OperatorCommand, PairPolicy, Refusal, Request, Run, millis,
 };
@@ -66,7 +67,7 @@ impl Accepts {
 }
 
 /// Refuses an approval that accepts less than the request may lose (S8).
-pub(super) fn refuse_loss(pair: &PairContext<'_>, request: &Request, accepts: &Accepts) -> Result<(), Refusal> {
+pub(super) fn refuse_loss(pair: &Facts<'_>, request: &Request, accepts: &Accepts) -> Result<(), Refusal> {
     if !request.needs_loss_consent {
         return Ok(());
     }
@@ -77,7 +78,7 @@ pub(super) fn refuse_loss(pair: &PairContext<'_>, request: &Request, accepts: &A
         (LossBound::AtMost(bound), _) => format!(
             "the possible loss when the request expires is {} s, over the limit of {}: say `--accept-loss {}s` to accept it",
             bound.div_ceil(1000),
-            pair.loss_limit(),
+            loss_limit(pair),
             bound.div_ceil(1000),
         ),
         (LossBound::Infinite, _) if !mirrored => {

@@ -6,18 +6,20 @@
 use super::accepts::{Accepts, refuse_loss, refuse_other_doubts};
 use super::compare::refuse_repair;
 use super::declare::refuse_declaration;
-use super::gates::{Initiator, refuse_if_closed};
-use super::history::{refuse_pin, refuse_pin_now, refuse_use_point};
+use super::evidence::current_evidence;
+use super::gates::{Initiator, read_gates, refuse_if_closed};
+use super::no_copy::refuse_to_give_up_only_copy;
 use super::planned::{refuse_inspection, refuse_plan, refuse_run, switchover};
+use super::recovery_points::{refuse_pin, refuse_pin_now, refuse_use_point};
 use super::restore::{refuse_restore, restore_kind};
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{
     ANY_LOSS, ImageName, OperatorCommand, Phase, Purpose, Refusal, Request, RequestId, RequestKind, Run, RunId,
     RunKind, Site, Step, StepStatus,
 };
 
 /// Refuses `command` with the reason and the remedy, unless it may start now.
-pub(crate) fn allowed(pair: &PairContext<'_>, command: &OperatorCommand) -> Result<(), Refusal> {
+pub(crate) fn allowed(pair: &Facts<'_>, command: &OperatorCommand) -> Result<(), Refusal> {
     refuse_by_purpose(pair, command)?;
     let durable = &*pair.durable;
     let unless = |holds: bool, why: &str| if holds { Ok(()) } else { Err(Refusal::new(why)) };
@@ -58,7 +60,7 @@ pub(crate) fn allowed(pair: &PairContext<'_>, command: &OperatorCommand) -> Resu
         OperatorCommand::CancelSwitchover { .. } => unless(durable.planned.is_some(), "no switchover is planned"),
         OperatorCommand::Stay { .. } => refuse_run(pair, RunKind::Stay),
         OperatorCommand::Reprotect { accept_doubts, .. } => {
-            pair.refuse_to_give_up_only_copy(accept_doubts)?;
+            refuse_to_give_up_only_copy(pair, accept_doubts)?;
             refuse_run(pair, RunKind::Reprotect)
         }
         OperatorCommand::Declare { site, .. } => refuse_declaration(pair, site),
@@ -66,7 +68,7 @@ pub(crate) fn allowed(pair: &PairContext<'_>, command: &OperatorCommand) -> Resu
 }
 
 /// Refuses the commands that a pair with this purpose never takes.
-fn refuse_by_purpose(pair: &PairContext<'_>, command: &OperatorCommand) -> Result<(), Refusal> {
+fn refuse_by_purpose(pair: &Facts<'_>, command: &OperatorCommand) -> Result<(), Refusal> {
     use OperatorCommand::{Drill, EndSilence, Pause, Reprotect, Resume, Silence, Stay, Switchover};
     let purpose = pair.rules.plan.purpose;
     let pair = &pair.rules.name;
@@ -86,7 +88,7 @@ fn refuse_by_purpose(pair: &PairContext<'_>, command: &OperatorCommand) -> Resul
     }))
 }
 
-fn open_request<'p>(pair: &'p PairContext<'_>, id: &RequestId) -> Result<&'p Request, Refusal> {
+fn open_request<'p>(pair: &'p Facts<'_>, id: &RequestId) -> Result<&'p Request, Refusal> {
     let asked_now = match &pair.durable.request {
         Some(open) if open.id.is_same(id) => return Ok(open),
         Some(open) => format!("the open one is {}", open.id),
@@ -95,13 +97,13 @@ fn open_request<'p>(pair: &'p PairContext<'_>, id: &RequestId) -> Result<&'p Req
     Err(Refusal::new(format!("request {id} is not open: it was answered, expired or became void; {asked_now}")))
 }
 
-fn refuse_approval(pair: &PairContext<'_>, id: &RequestId, accepts: &Accepts) -> Result<(), Refusal> {
+fn refuse_approval(pair: &Facts<'_>, id: &RequestId, accepts: &Accepts) -> Result<(), Refusal> {
     let request = open_request(pair, id)?;
     match request.request_kind {
         RequestKind::Failover => {
             refuse_if_run_is_open(pair)?;
             refuse_loss(pair, request, accepts)?;
-            refuse_if_closed(&pair.gates(Initiator::Operator { accept_loss_ms: accepts.loss_ms }))?;
+            refuse_if_closed(&read_gates(pair, Initiator::Operator { accept_loss_ms: accepts.loss_ms }))?;
         }
         RequestKind::Unfenced if accepts.unfenced.is_none() => {
             return Err(Refusal::new(format!(
@@ -116,21 +118,21 @@ fn refuse_approval(pair: &PairContext<'_>, id: &RequestId, accepts: &Accepts) ->
     refuse_other_doubts(pair.durable.open_run(), &accepts.doubts)
 }
 
-fn refuse_failover(pair: &PairContext<'_>, force: bool, accepts: &Accepts) -> Result<(), Refusal> {
+fn refuse_failover(pair: &Facts<'_>, force: bool, accepts: &Accepts) -> Result<(), Refusal> {
     if accepts.loss_ms == Some(ANY_LOSS) && pair.rules.plan.mirrored && !accepts.says_why() {
         return Err(Refusal::new("an unknown loss is accepted only with a reason: `--reason WHY`"));
     }
-    refuse_if_closed(&pair.gates(accepts.initiator(force)))?;
+    refuse_if_closed(&read_gates(pair, accepts.initiator(force)))?;
     refuse_if_run_is_open(pair)?;
     refuse_other_doubts(pair.durable.open_run(), &accepts.doubts)?;
-    if !force && pair.evidence().is_none() {
+    if !force && current_evidence(pair).is_none() {
         return Err(Refusal::new("the verdict is not SiteDown"));
     }
     Ok(())
 }
 
 /// An approval continues a prepared run. A drill or a rollback must end first.
-fn refuse_if_run_is_open(pair: &PairContext<'_>) -> Result<(), Refusal> {
+fn refuse_if_run_is_open(pair: &Facts<'_>) -> Result<(), Refusal> {
     let goes_on = |run: &Run| run.is_preparing() && run.phase == Phase::Forward && run.kind == pair.run_kind();
     match pair.durable.open_run().filter(|run| !goes_on(run)) {
         Some(run) => Err(Refusal::new(format!("run {} has not ended yet: try again as soon as it has", run.id))),
@@ -138,7 +140,7 @@ fn refuse_if_run_is_open(pair: &PairContext<'_>) -> Result<(), Refusal> {
     }
 }
 
-fn run_named<'p>(pair: &'p PairContext<'_>, id: &RunId) -> Result<&'p Run, Refusal> {
+fn run_named<'p>(pair: &'p Facts<'_>, id: &RunId) -> Result<&'p Run, Refusal> {
     match pair.durable.open_run() {
         Some(run) if run.id == *id => Ok(run),
         Some(run) => Err(Refusal::new(format!("run {id} is not open; the open one is {}", run.id))),
@@ -146,7 +148,7 @@ fn run_named<'p>(pair: &'p PairContext<'_>, id: &RunId) -> Result<&'p Run, Refus
     }
 }
 
-fn refuse_retry(pair: &PairContext<'_>, id: &RunId, step: Option<Step>, doubts: &[String]) -> Result<(), Refusal> {
+fn refuse_retry(pair: &Facts<'_>, id: &RunId, step: Option<Step>, doubts: &[String]) -> Result<(), Refusal> {
     let run = run_named(pair, id)?;
     if !run.stuck().any(|stuck| step.is_none_or(|wanted| wanted == stuck)) {
         let which = step.map_or_else(|| "no step is".to_owned(), |s| format!("{s} is not"));
@@ -178,7 +180,7 @@ fn refuse_abandon(run: &Run) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn refuse_trust(pair: &PairContext<'_>, image: &ImageName, reason: &str) -> Result<(), Refusal> {
+fn refuse_trust(pair: &Facts<'_>, image: &ImageName, reason: &str) -> Result<(), Refusal> {
     if reason.trim().is_empty() {
         return Err(Refusal::new("state the evidence that the copy is intact: `--reason WHY`"));
     }

@@ -4,24 +4,30 @@ use std::time::Duration;
 
 use super::accepts::Accepts;
 use super::allowed::allowed;
+use super::approval::{bound_at_expiry, new_request, void_request};
 use super::compare::repair;
 use super::declare::{cancel_run, declare, is_switching, is_unswitched};
-use super::history::{pin, pin_now, use_point};
+use super::evidence::current_evidence;
+use super::gates::read_gates;
+use super::no_copy::may_give_up_only_copy;
 use super::planned::{inspect, plan, start_run, switchover};
+use super::recovery_points::{pin, pin_now, use_point};
 use super::restore::{restore, restore_kind};
+use super::sites::overrule_run;
 use super::start::{last_run, start};
 use crate::advise::{after_restore, how_to_continue, no_return};
-use crate::detect::PairContext;
+use crate::detect::{Effects, Facts};
 use crate::model::{
     Accepted, Actor, Answer, Authority, Command, Consent, Ending, ImageName, OperatorCommand, PageKind, Pause,
     PlannedSwitchover, Record, RequestId, RequestKind, Role, Routed, Run, RunKind, Site, Step, Ticket, in_words, note,
     signed,
 };
 use crate::run::RunState;
+use crate::run::renew::renew_accepted_fence;
 
 /// Executes or refuses a command. Either result is journaled and answered.
 pub(crate) fn handle_command(
-    pair: &mut PairContext<'_>,
+    pair: &mut Effects<'_>,
     memory: &mut RunState,
     by: String,
     command: OperatorCommand,
@@ -35,10 +41,10 @@ pub(crate) fn handle_command(
             Err(refusal)
         }
     };
-    pair.out.push(Command::Answer { ticket, answer });
+    pair.send(Command::Answer { ticket, answer });
 }
 
-fn execute(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, command: OperatorCommand) -> Accepted {
+fn execute(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, command: OperatorCommand) -> Accepted {
     let accepts = Accepts::of(&command);
     let consent = |reason| Consent { by: by.into(), reason };
     match command {
@@ -94,7 +100,7 @@ fn execute(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, command:
         }
         OperatorCommand::Stay { reason } => start_run(pair, RunKind::Stay, consent(reason), Vec::new()),
         OperatorCommand::Reprotect { reason, set_aside, copy_uploads, accept_doubts } => {
-            let needs_data = set_aside.is_none() && pair.may_give_up_only_copy(&accept_doubts);
+            let needs_data = set_aside.is_none() && may_give_up_only_copy(pair, &accept_doubts);
             let notes = set_aside.iter().map(|image| note::SET_ASIDE.entry(Step::Survey, image));
             let notes = notes.chain(needs_data.then(|| note::NEEDS_DATA.entry(Step::Survey, &true)));
             start_run(pair, RunKind::Reprotect, consent(reason), notes.chain(copy_note(copy_uploads)).collect())
@@ -103,7 +109,7 @@ fn execute(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, command:
     }
 }
 
-fn silence(pair: &mut PairContext<'_>, by: &str, for_ms: u64, reason: String) -> String {
+fn silence(pair: &mut Effects<'_>, by: &str, for_ms: u64, reason: String) -> String {
     let until_wall_ms = Some(pair.now.wall_ms.saturating_add(signed(for_ms)));
     pair.journal(Record::Silenced { pair: pair.name(), silence: Pause { by: by.into(), reason, until_wall_ms } });
     let answer = "silenced: new alerts are held back, and sent when the silence ends if they still last";
@@ -114,7 +120,7 @@ fn silence(pair: &mut PairContext<'_>, by: &str, for_ms: u64, reason: String) ->
     }
 }
 
-fn unblock(pair: &mut PairContext<'_>, by: &str) -> &'static str {
+fn unblock(pair: &mut Effects<'_>, by: &str) -> &'static str {
     let was_denied = pair.durable.denied;
     pair.lift_denial();
     pair.journal(Record::Unblocked { pair: pair.name(), by: by.into() });
@@ -129,7 +135,7 @@ fn copy_note(copy_uploads: bool) -> Option<(String, String)> {
     copy_uploads.then(|| note::COPY_UPLOADS.entry(Step::Survey, &true))
 }
 
-fn deny(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, reason: String, for_ms: Option<u64>) -> String {
+fn deny(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, reason: String, for_ms: Option<u64>) -> String {
     let request = pair.durable.request.clone().expect("`allowed` has found the request open");
     record_answer(pair, by, &request.id, Answer::Denied { reason, for_ms });
     match (request.request_kind, for_ms) {
@@ -150,13 +156,13 @@ fn deny(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, reason: Str
     }
 }
 
-fn record_answer(pair: &mut PairContext<'_>, by: &str, request: &RequestId, answer: Answer) {
+fn record_answer(pair: &mut Effects<'_>, by: &str, request: &RequestId, answer: Answer) {
     pair.journal(Record::Answered { pair: pair.name(), request: request.clone(), by: by.into(), answer });
 }
 
-fn approve(pair: &mut PairContext<'_>, by: &str, accepts: &Accepts) -> Accepted {
+fn approve(pair: &mut Effects<'_>, by: &str, accepts: &Accepts) -> Accepted {
     let request = pair.durable.request.clone().expect("`allowed` has found the request open");
-    let gates = pair.gates(accepts.initiator(false));
+    let gates = read_gates(pair, accepts.initiator(false));
     let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
     accept_open_doubts(pair, by);
     record_answer(pair, by, &request.id, accepts.answer());
@@ -167,46 +173,40 @@ fn approve(pair: &mut PairContext<'_>, by: &str, accepts: &Accepts) -> Accepted 
     }
     let consent = accepts.consent(by).expect("`allowed` has found the consent");
     pair.journal(Record::UnfencedAccepted { pair: pair.name(), run: last_run(pair.durable), consent, accepted });
-    pair.renew_accepted_fence();
+    renew_accepted_fence(pair);
     "accepted: the run continues without a confirmed fence".into()
 }
 
 /// Journals that `by` accepts the doubts of the open run. The command has named each of them.
-fn accept_open_doubts(pair: &mut PairContext<'_>, by: &str) {
+fn accept_open_doubts(pair: &mut Effects<'_>, by: &str) {
     let Some(open) = pair.durable.open_run().filter(|run| !run.doubts.is_empty()) else { return };
     let (run, doubts) = (open.id.clone(), open.doubts.clone());
     pair.journal(Record::DoubtsAccepted { pair: pair.name(), run, by: by.into(), doubts });
 }
 
-fn trust_copy(
-    pair: &mut PairContext<'_>,
-    memory: &mut RunState,
-    by: &str,
-    image: &ImageName,
-    reason: String,
-) -> String {
+fn trust_copy(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, image: &ImageName, reason: String) -> String {
     // The next preparation may use a newer recovery point.
     if pair.durable.open_run().is_some_and(Run::avoids_damage) {
         let why = "an operator accepted the newest copy";
-        pair.void_request(why);
+        void_request(pair, why);
         memory.stop(pair, why);
     }
     pair.journal(Record::CopyTrusted { pair: pair.name(), image: image.clone(), by: Some(by.into()), reason });
     format!("the copy of {image} counts as intact again")
 }
 
-fn fail_over(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts) -> Accepted {
-    let gates = pair.gates(accepts.initiator(force));
+fn fail_over(pair: &mut Effects<'_>, by: &str, force: bool, accepts: Accepts) -> Accepted {
+    let gates = read_gates(pair, accepts.initiator(force));
     accept_open_doubts(pair, by);
-    pair.void_request("an operator started a failover");
-    let accepted = accepts.bound(pair.bound_at_expiry(), pair.rules);
+    void_request(pair, "an operator started a failover");
+    let accepted = accepts.bound(bound_at_expiry(pair), pair.rules);
     let consent = accepts.consent(by);
     let authority = if force {
         Authority::Forced { by: by.into(), reason: accepts.reason.unwrap_or_default() }
     } else {
         // A `failover` command while the verdict is `SiteDown` counts as an approval of the current evidence.
-        let evidence = pair.evidence().expect("`allowed` has found the verdict SiteDown");
-        let request = pair.request(RequestKind::Failover, evidence);
+        let evidence = current_evidence(pair).expect("`allowed` has found the verdict SiteDown");
+        let request = new_request(pair, RequestKind::Failover, evidence);
         pair.journal(Record::Requested { request: Box::new(request.clone()) });
         record_answer(pair, by, &request.id, accepts.answer());
         Authority::Approved { request: request.id, by: by.into() }
@@ -216,7 +216,7 @@ fn fail_over(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts
     Accepted { text: format!("run {run} begins"), run: Some(run) }
 }
 
-fn retry(pair: &mut PairContext<'_>, by: &str, step: Option<Step>, accepts_doubts: bool) -> String {
+fn retry(pair: &mut Effects<'_>, by: &str, step: Option<Step>, accepts_doubts: bool) -> String {
     let stuck = pair.durable.open_run().into_iter().flat_map(Run::stuck);
     let stuck: Vec<Step> = stuck.filter(|stuck| step.is_none_or(|wanted| wanted == *stuck)).collect();
     if accepts_doubts {
@@ -230,7 +230,7 @@ fn retry(pair: &mut PairContext<'_>, by: &str, step: Option<Step>, accepts_doubt
     format!("trying again: {}", names.join(", "))
 }
 
-fn abandon(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, reason: String) -> String {
+fn abandon(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, reason: String) -> String {
     let run = pair.durable.open_run().expect("`allowed` has found the run open");
     let (id, kind) = (run.id.clone(), run.kind);
     if !run.is_past_no_return() || is_unswitched(run) && is_route_still_here(pair, run) {
@@ -248,7 +248,7 @@ fn abandon(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, reason: 
     }
     if kind.is_restore() {
         let left = after_restore(pair.rules, &pair.durable.volumes.remote, run);
-        pair.overrule_run(memory, Actor::operator(by), reason);
+        overrule_run(pair, memory, Actor::operator(by), reason);
         return format!("abandoned: {left}");
     }
     let ending = Ending::Abandoned { by: Actor::operator(by), reason: reason.clone() };
@@ -268,7 +268,7 @@ fn abandon(pair: &mut PairContext<'_>, memory: &mut RunState, by: &str, reason: 
 }
 
 /// Whether every target of the route points to this site, by a reading that began after the last attempt to switch it.
-fn is_route_still_here(pair: &PairContext<'_>, run: &Run) -> bool {
+fn is_route_still_here(pair: &Facts<'_>, run: &Run) -> bool {
     let Some((at_ms, _)) = pair.watch.sites.newest else { return false };
     let tried = run.entry(Step::Route(0)).and_then(|entry| entry.unsure);
     let is_later = tried.is_none_or(|tried| tried.boot_id != pair.now.boot_id || tried.boot_ms <= at_ms);

@@ -1,12 +1,12 @@
 //! Orders the rounds of the comparison and a repair, and takes their results (X5).
 //!
-//! Start reading at [`PairContext::compare_copy`].
+//! Start reading at [`compare_copy`].
 
 use std::time::Duration;
 
 use super::gates::refuse_if_closed;
 use super::points::leaves_image_alone;
-use crate::detect::PairContext;
+use crate::detect::{Effects, Facts};
 use crate::model::{
     Command, CompareInput, ComparePolicy, Comparison, Consent, CopyState, GateState, ImageName, Mode, Record, Refusal,
     Role, RoundResult, Site,
@@ -17,131 +17,126 @@ const AFTER_POSTPONED: Duration = Duration::from_secs(10);
 /// The longest wait after a round that has failed.
 const AFTER_FAILURE: Duration = Duration::from_secs(60);
 
-impl PairContext<'_> {
-    /// Called on every tick. A comparison only reads, so it needs no lease and continues during a pause.
-    pub(crate) fn compare_copy(&mut self) {
-        let Some(policy) = self.rules.plan.compare else { return };
-        // A round that has failed in an outage says nothing about the time after it.
-        if self.durable.role != Role::AtRemote {
-            self.watch.comparing.failing = None;
-        }
-        self.watch.comparing.has_ended &= self.durable.role == Role::AtRemote && self.watch.hold.is_none();
-        let point = self.durable.point.filter(|_| self.rules.plan.clone.is_some());
-        let state = &self.watch.comparing;
-        let has_new_point = point.is_some() && point != state.requested;
-        if state.under_way || !has_new_point && self.now.boot_ms < state.due_ms {
-            return;
-        }
-        let awaits_point = self.rules.plan.clone.is_some() && point.is_none() && self.watch.points.problem.is_none();
-        if awaits_point
-            || self.missing_copy().is_some()
-            || self.durable.clients.absence.is_some()
-            || !self.may_compare()
-        {
-            return;
-        }
-        let images = self.rules.images.iter().map(|image| (image.clone(), self.known_comparison(image))).collect();
-        let state = &mut self.watch.comparing;
-        state.under_way = true;
-        state.began_ms = Some(self.now.boot_ms);
-        state.requested = point;
-        state.point = point;
-        let input = CompareInput { point, images, policy, clients: self.durable.clients.clone() };
-        self.out.push(Command::CompareCopy { pair: self.id, input: Box::new(input) });
+/// Called on every tick. A comparison only reads, so it needs no lease and continues during a pause.
+pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
+    let now = pair.now;
+    let Some(policy) = pair.rules.plan.compare else { return };
+    // A round that has failed in an outage says nothing about the time after it.
+    if pair.durable.role != Role::AtRemote {
+        pair.comparing_mut().failing = None;
     }
-
-    pub(super) fn may_compare(&self) -> bool {
-        self.leads()
-            && self.rules.mode != Mode::Observe
-            && self.durable.role == Role::AtRemote
-            && self.watch.hold.is_none()
-            && self.durable.open_run().is_none_or(|run| leaves_image_alone(run) && !run.is_preparing())
-            && self.is_storage_up()
+    pair.comparing_mut().has_ended &= pair.durable.role == Role::AtRemote && pair.watch.hold.is_none();
+    let point = pair.durable.point.filter(|_| pair.rules.plan.clone.is_some());
+    let state = &pair.watch.comparing;
+    let has_new_point = point.is_some() && point != state.requested;
+    if state.under_way || !has_new_point && now.boot_ms < state.due_ms {
+        return;
     }
-
-    /// Without recovery points, an image is compared anew once an interrupted copy of it is complete (X5).
-    fn known_comparison(&self, image: &ImageName) -> Option<Comparison> {
-        let mut known = self.durable.comparisons.get(image)?.clone();
-        let interrupted = self.completed_interruption(image).filter(|(snapshot, _)| known.covers < *snapshot);
-        if let Some((_, newest)) = interrupted.filter(|_| known.point.is_none()) {
-            known.covers = newest;
-            known.unchecked = (0..known.objects).into();
-        }
-        Some(known)
+    let awaits_point = pair.rules.plan.clone.is_some() && point.is_none() && pair.watch.points.problem.is_none();
+    if awaits_point || pair.missing_copy().is_some() || pair.durable.clients.absence.is_some() || !may_compare(pair) {
+        return;
     }
+    let images = pair.rules.images.iter().map(|image| (image.clone(), known_comparison(pair, image))).collect();
+    let state = pair.comparing_mut();
+    state.under_way = true;
+    state.began_ms = Some(now.boot_ms);
+    state.requested = point;
+    state.point = point;
+    let input = CompareInput { point, images, policy, clients: pair.durable.clients.clone() };
+    pair.send(Command::CompareCopy { pair: pair.id, input: Box::new(input) });
+}
 
-    /// The snapshot whose copy was interrupted, and the newest complete one, if that is no older.
-    fn completed_interruption(&self, image: &ImageName) -> Option<(u64, u64)> {
-        let (_, facts) = self.watch.seen.mirror.as_ref()?;
-        let facts = facts.images.iter().find(|facts| facts.image == *image)?;
-        let interrupted = self.durable.in_doubt_mark(facts)?.copy.snapshot;
-        Some((interrupted, facts.newest_complete.filter(|newest| *newest >= interrupted)?))
+pub(super) fn may_compare(pair: &Facts<'_>) -> bool {
+    pair.leads()
+        && pair.rules.mode != Mode::Observe
+        && pair.durable.role == Role::AtRemote
+        && pair.watch.hold.is_none()
+        && pair.durable.open_run().is_none_or(|run| leaves_image_alone(run) && !run.is_preparing())
+        && pair.is_storage_up()
+}
+
+/// Without recovery points, an image is compared anew once an interrupted copy of it is complete (X5).
+fn known_comparison(pair: &Facts<'_>, image: &ImageName) -> Option<Comparison> {
+    let mut known = pair.durable.comparisons.get(image)?.clone();
+    let interrupted = completed_interruption(pair, image).filter(|(snapshot, _)| known.covers < *snapshot);
+    if let Some((_, newest)) = interrupted.filter(|_| known.point.is_none()) {
+        known.covers = newest;
+        known.unchecked = (0..known.objects).into();
     }
+    Some(known)
+}
 
-    /// A round has ended.
-    pub(crate) fn copy_compared(&mut self, results: Vec<(ImageName, RoundResult)>) {
-        let policy = self.rules.plan.compare;
-        let every = policy.map_or(AFTER_FAILURE, ComparePolicy::every);
-        let mut wait = every;
-        let mut problem = None;
-        for (image, result) in results {
-            match result {
-                RoundResult::Done(comparison) => {
-                    wait =
-                        if policy.is_some_and(|policy| comparison.is_behind(policy)) { Duration::ZERO } else { wait };
-                    self.take_comparison(image, comparison);
-                }
-                RoundResult::Postponed => wait = wait.min(AFTER_POSTPONED),
-                RoundResult::Failed(why) => problem = Some(why),
+/// The snapshot whose copy was interrupted, and the newest complete one, if that is no older.
+fn completed_interruption(pair: &Facts<'_>, image: &ImageName) -> Option<(u64, u64)> {
+    let (_, facts) = pair.watch.seen.mirror.as_ref()?;
+    let facts = facts.images.iter().find(|facts| facts.image == *image)?;
+    let interrupted = pair.durable.in_doubt_mark(facts)?.copy.snapshot;
+    Some((interrupted, facts.newest_complete.filter(|newest| *newest >= interrupted)?))
+}
+
+/// A round has ended.
+pub(crate) fn copy_compared(pair: &mut Effects<'_>, results: Vec<(ImageName, RoundResult)>) {
+    let now = pair.now;
+    let policy = pair.rules.plan.compare;
+    let every = policy.map_or(AFTER_FAILURE, ComparePolicy::every);
+    let mut wait = every;
+    let mut problem = None;
+    for (image, result) in results {
+        match result {
+            RoundResult::Done(comparison) => {
+                wait = if policy.is_some_and(|policy| comparison.is_behind(policy)) { Duration::ZERO } else { wait };
+                apply_comparison(pair, image, comparison);
             }
-        }
-        let state = &mut self.watch.comparing;
-        state.due_ms = (self.now + if problem.is_some() { every.min(AFTER_FAILURE) } else { wait }).boot_ms;
-        state.failing = problem.map(|why| (state.failing.as_ref().map_or(self.now, |(since, _)| *since), why));
-        state.under_way = false;
-        state.began_ms = None;
-        state.point = None;
-        state.has_ended = true;
-    }
-
-    fn take_comparison(&mut self, image: ImageName, comparison: Box<Comparison>) {
-        let differs = !comparison.differing.is_empty();
-        let stands_by = self.durable.role == Role::AtRemote;
-        let matters = match self.durable.open_run() {
-            None => stands_by,
-            // A difference cancels it.
-            Some(run) if run.kind.is_switchover() => differs && !run.is_past_no_return(),
-            // A failover keeps the data and the loss that were named when it began, and a preparation its proven point.
-            Some(run) => stands_by && leaves_image_alone(run) && (differs || !run.is_preparing()),
-        };
-        let is_replaced = self.durable.image_ids.get(&image).is_some_and(|id| *id != comparison.image_id);
-        if is_replaced || !matters {
-            return;
-        }
-        let is_cleared = comparison.is_equal()
-            && self.completed_interruption(&image).is_some_and(|(snapshot, _)| comparison.covers >= snapshot);
-        self.journal(Record::Compared { pair: self.name(), image: image.clone(), comparison });
-        if is_cleared {
-            let reason = format!("it was compared with {}, and is equal", self.site(Site::Remote));
-            self.journal(Record::CopyTrusted { pair: self.name(), image, by: None, reason });
+            RoundResult::Postponed => wait = wait.min(AFTER_POSTPONED),
+            RoundResult::Failed(why) => problem = Some(why),
         }
     }
+    let state = pair.comparing_mut();
+    state.due_ms = (now + if problem.is_some() { every.min(AFTER_FAILURE) } else { wait }).boot_ms;
+    state.failing = problem.map(|why| (state.failing.as_ref().map_or(now, |(since, _)| *since), why));
+    state.under_way = false;
+    state.began_ms = None;
+    state.point = None;
+    state.has_ended = true;
+}
 
-    /// A repair has ended.
-    pub(crate) fn copy_repaired(&mut self, written_bytes: u64, problem: Option<String>) {
-        self.watch.comparing.repairing = false;
-        self.watch.comparing.repair_problem.clone_from(&problem);
-        self.journal(Record::RepairEnded { pair: self.name(), written_bytes, problem });
+fn apply_comparison(pair: &mut Effects<'_>, image: ImageName, comparison: Box<Comparison>) {
+    let differs = !comparison.differing.is_empty();
+    let stands_by = pair.durable.role == Role::AtRemote;
+    let matters = match pair.durable.open_run() {
+        None => stands_by,
+        // A difference cancels it.
+        Some(run) if run.kind.is_switchover() => differs && !run.is_past_no_return(),
+        // A failover keeps the data and the loss that were named when it began, and a preparation its proven point.
+        Some(run) => stands_by && leaves_image_alone(run) && (differs || !run.is_preparing()),
+    };
+    let is_replaced = pair.durable.image_ids.get(&image).is_some_and(|id| *id != comparison.image_id);
+    if is_replaced || !matters {
+        return;
     }
-
-    /// Whether some of the copy is not compared, although it should be.
-    pub(crate) fn is_copy_unproven(&self) -> bool {
-        self.rules.mode != Mode::Observe && self.copy_status().is_some_and(|copy| copy.state == CopyState::Incomplete)
+    let is_cleared = comparison.is_equal()
+        && completed_interruption(pair, &image).is_some_and(|(snapshot, _)| comparison.covers >= snapshot);
+    pair.journal(Record::Compared { pair: pair.name(), image: image.clone(), comparison });
+    if is_cleared {
+        let reason = format!("it was compared with {}, and is equal", pair.site(Site::Remote));
+        pair.journal(Record::CopyTrusted { pair: pair.name(), image, by: None, reason });
     }
 }
 
+/// A repair has ended.
+pub(crate) fn copy_repaired(pair: &mut Effects<'_>, written_bytes: u64, problem: Option<String>) {
+    pair.comparing_mut().repairing = false;
+    pair.comparing_mut().repair_problem.clone_from(&problem);
+    pair.journal(Record::RepairEnded { pair: pair.name(), written_bytes, problem });
+}
+
+/// Whether some of the copy is not compared, although it should be.
+pub(crate) fn is_copy_unproven(pair: &Facts<'_>) -> bool {
+    pair.rules.mode != Mode::Observe && pair.copy_status().is_some_and(|copy| copy.state == CopyState::Incomplete)
+}
+
 /// Refuses the command `repair`.
-pub(super) fn refuse_repair(pair: &PairContext<'_>) -> Result<(), Refusal> {
+pub(super) fn refuse_repair(pair: &Facts<'_>) -> Result<(), Refusal> {
     let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
     if pair.durable.role != Role::AtRemote {
         return Err(Refusal::new(format!("{here} does not stand by: run the command at the standby site")));
@@ -166,7 +161,7 @@ pub(super) fn refuse_repair(pair: &PairContext<'_>) -> Result<(), Refusal> {
 }
 
 /// Executes the command `repair`.
-pub(super) fn repair(pair: &mut PairContext<'_>, consent: Consent, dry_run: bool) -> String {
+pub(super) fn repair(pair: &mut Effects<'_>, consent: Consent, dry_run: bool) -> String {
     let (here, there) = (pair.site(Site::Local).to_owned(), pair.site(Site::Remote).to_owned());
     let known = |image: &ImageName| Some((image.clone(), pair.durable.comparisons.get(image)?.clone()));
     let images: Vec<_> = pair.differing_images().filter_map(known).collect();
@@ -180,9 +175,9 @@ pub(super) fn repair(pair: &mut PairContext<'_>, consent: Consent, dry_run: bool
         );
     }
     pair.journal(Record::RepairBegun { pair: pair.name(), consent });
-    pair.watch.comparing.repairing = true;
-    pair.watch.comparing.repair_problem = None;
-    pair.out.push(Command::RepairCopy { pair: pair.id, images, epoch: pair.durable.epoch });
+    pair.comparing_mut().repairing = true;
+    pair.comparing_mut().repair_problem = None;
+    pair.send(Command::RepairCopy { pair: pair.id, images, epoch: pair.durable.epoch });
     format!(
         "writing {what} again at {there}. Nexus keeps running. The alert ends when they have been copied and compared"
     )

@@ -2,8 +2,11 @@
 //!
 //! Start reading at [`declare`].
 
+use super::approval::void_request;
+use super::sites::overrule_run;
 use crate::advise::after_restore;
-use crate::detect::PairContext;
+use crate::detect::sites::know_two_writers;
+use crate::detect::{Effects, Facts};
 use crate::model::{
     Actor, CloneState, Consent, DataEffect, DurablePair, Now, Phase, Record, Refusal, Role, Run, RunId, RunKind, Site,
     Step, StepStatus, VolumeState, Writers, Writes,
@@ -11,7 +14,7 @@ use crate::model::{
 use crate::run::RunState;
 
 /// Refuses to make the site with the name `site` the active one.
-pub(super) fn refuse_declaration(pair: &PairContext<'_>, site: &str) -> Result<(), Refusal> {
+pub(super) fn refuse_declaration(pair: &Facts<'_>, site: &str) -> Result<(), Refusal> {
     let names = &pair.rules.sites;
     let Some(site) = names.named(site) else {
         let local = names.argument(Site::Local);
@@ -36,7 +39,7 @@ fn undoes_return(durable: &DurablePair, site: Site) -> bool {
 }
 
 /// Makes the site with the name `site` the active one.
-pub(super) fn declare(pair: &mut PairContext<'_>, memory: &mut RunState, site: &str, consent: Consent) -> String {
+pub(super) fn declare(pair: &mut Effects<'_>, memory: &mut RunState, site: &str, consent: Consent) -> String {
     let names = &pair.rules.sites;
     let site = names.named(site).expect("`allowed` has found the site");
     let open_run = pair.durable.open_run();
@@ -59,13 +62,13 @@ pub(super) fn declare(pair: &mut PairContext<'_>, memory: &mut RunState, site: &
     let unused_clone = clone_to_set_aside(pair).filter(|_| site == Site::Remote);
     let role = if site == Site::Local { Role::AtLocal } else { Role::AtRemote };
     if !is_return_undone {
-        pair.overrule_run(memory, Actor::operator(&consent.by), why.clone());
+        overrule_run(pair, memory, Actor::operator(&consent.by), why.clone());
     }
-    pair.void_request("an operator has declared the active site");
+    void_request(pair, "an operator has declared the active site");
     // The alert about the old site ends with this command, and the one about the standby must follow it.
     let both_write = |(_, writers): (_, Writers)| [writers.local, writers.remote] == [Writes::Accepted; 2];
     if site == Site::Remote && pair.watch.fence.reading.is_some_and(both_write) {
-        pair.know_two_writers();
+        know_two_writers(pair);
     }
     let keeps_clone = unused_clone.is_some();
     pair.journal(Record::Declared { pair: pair.name(), role: role.clone(), consent, unused_clone });
@@ -73,10 +76,10 @@ pub(super) fn declare(pair: &mut PairContext<'_>, memory: &mut RunState, site: &
     if is_undone_by_hand {
         pair.journal(Record::WritesResumed { pair: pair.name(), site });
     }
-    pair.watch.hold = None;
-    pair.watch.alarms.forget();
-    pair.watch.alarms.routed_to = None;
-    pair.watch.alarms.elsewhere = None;
+    pair.end_hold_down();
+    pair.alarms_mut().forget();
+    pair.alarms_mut().routed_to = None;
+    pair.alarms_mut().elsewhere = None;
     let other = names.argument(site.other());
     if is_return_undone {
         cancel_run(memory, pair, &why);
@@ -96,7 +99,7 @@ pub(super) fn declare(pair: &mut PairContext<'_>, memory: &mut RunState, site: &
 }
 
 /// What an operator must do at the sites so that `site` serves, and what the open run leaves undone.
-fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
+fn left_to_do(pair: &Facts<'_>, site: Site) -> Vec<String> {
     let active = pair.rules.sites.argument(site);
     let other = pair.rules.sites.argument(site.other());
     let open_run = pair.durable.open_run();
@@ -136,7 +139,7 @@ fn left_to_do(pair: &PairContext<'_>, site: Site) -> Vec<String> {
 }
 
 /// The run that has made the clone at this site, if there may be one.
-fn clone_to_set_aside(pair: &PairContext<'_>) -> Option<RunId> {
+fn clone_to_set_aside(pair: &Facts<'_>) -> Option<RunId> {
     let durable = &*pair.durable;
     let last_run = durable.run.as_ref();
     let known = durable.outstanding.local.clone.as_ref();
@@ -161,7 +164,7 @@ fn clone_to_set_aside(pair: &PairContext<'_>) -> Option<RunId> {
 
 /// Whether `run` is a move by promote that has begun to stop Nexus at `site`, and nobody has undone that by hand. Without the step
 /// `roll-back` the images may stay demoted.
-fn needs_roll_back(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
+fn needs_roll_back(pair: &Facts<'_>, run: &Run, site: Site) -> bool {
     run.kind.swaps_roles()
         && run.plan().destination == Some(site.other())
         && run.was_begun(Step::Stop)
@@ -171,7 +174,7 @@ fn needs_roll_back(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
 }
 
 /// Whether Nexus at `site` was read to work on a primary image after the move `run` had stopped it.
-fn serves_again(pair: &PairContext<'_>, run: &Run, site: Site) -> bool {
+fn serves_again(pair: &Facts<'_>, run: &Run, site: Site) -> bool {
     let read_ms = pair.watch.sites.newest.as_ref().map(|(at_ms, _)| *at_ms);
     let is_read_since = |stopped: Now| stopped.boot_id != pair.now.boot_id || read_ms > Some(stopped.boot_ms);
     // Nexus can also work on a demoted image (X11).
@@ -200,7 +203,7 @@ fn routes(run: &Run) -> impl Iterator<Item = &StepStatus> {
 }
 
 /// Undoes the open run. It may be a return that has tried to switch the route in vain.
-pub(super) fn cancel_run(memory: &mut RunState, pair: &mut PairContext<'_>, why: &str) {
+pub(super) fn cancel_run(memory: &mut RunState, pair: &mut Effects<'_>, why: &str) {
     if let Some(run) = pair.durable.open_run().filter(|run| run.is_past_no_return()) {
         pair.journal(Record::RouteNotSwitched { pair: pair.name(), run: run.id.clone() });
     }

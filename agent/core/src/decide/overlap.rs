@@ -3,12 +3,12 @@
 //! Start reading at [`DecisionState::overlap_probes`]; `detect/current.rs` says which readings a recheck accepts.
 
 use super::state::DecisionState;
-use crate::detect::PairContext;
+use crate::detect::Effects;
 use crate::model::{Command, Phase, Run, Verdict};
 
 impl DecisionState {
     /// Called after every event.
-    pub fn overlap_probes(&mut self, pair: &mut PairContext<'_>) {
+    pub fn overlap_probes(&mut self, pair: &mut Effects<'_>) {
         let Some(between) = pair.rules.plan.overlap.filter(|_| pair.watch.verdict == Verdict::SiteDown) else { return };
         let will_recheck = |run: &Run| {
             run.phase == Phase::Forward
@@ -19,7 +19,7 @@ impl DecisionState {
         let is_near = pair.durable.request.is_some() || pair.durable.moving_run().is_some_and(will_recheck);
         if is_near && self.overlapped_ms.is_none_or(|at| pair.now.since(at) >= between) {
             self.overlapped_ms = Some(pair.now.boot_ms);
-            pair.out.push(Command::OverlapProbes { pair: pair.id });
+            pair.send(Command::OverlapProbes { pair: pair.id });
         }
     }
 }

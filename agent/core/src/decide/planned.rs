@@ -4,9 +4,12 @@
 
 use std::time::Duration;
 
+use super::drills::lacks_point_to_drill;
 use super::gates::refuse_if_closed;
+use super::no_copy::why_no_return;
+use super::recovery_points::refuse_unlisted;
 use super::start::{begin, last_run};
-use crate::detect::PairContext;
+use crate::detect::{Effects, Facts};
 use crate::model::{
     Accepted, Actor, Authority, Consent, GateState, KeptSnapshot, PageKind, Phase, PlannedSwitchover, Purpose, Reading,
     Record, RecoveryPoint, Refusal, Role, Routed, RunKind, Site, Step, Verdict, VolumeState, Writes, millis, note,
@@ -31,7 +34,7 @@ const CANNOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore
 ///
 /// - `notes`: the operator's arguments, for the steps of the run.
 pub(super) fn start_run(
-    pair: &mut PairContext<'_>,
+    pair: &mut Effects<'_>,
     requested: RunKind,
     Consent { by, reason }: Consent,
     notes: Vec<(String, String)>,
@@ -43,7 +46,7 @@ pub(super) fn start_run(
 }
 
 /// Refuses unless a run of this kind may start now.
-pub(super) fn refuse_run(pair: &PairContext<'_>, requested: RunKind) -> Result<(), Refusal> {
+pub(super) fn refuse_run(pair: &Facts<'_>, requested: RunKind) -> Result<(), Refusal> {
     let kind = effective_kind(pair, requested);
     let refuse = |why: String| Err(Refusal::new(why));
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
@@ -76,7 +79,7 @@ pub(super) fn refuse_run(pair: &PairContext<'_>, requested: RunKind) -> Result<(
                  `clone: {{ drill_on_copy: true }}` and reload"
             ));
         }
-        RunKind::Drill if pair.lacks_point_to_drill() => {
+        RunKind::Drill if lacks_point_to_drill(pair) => {
             let why = pair.watch.points.problem.as_deref().unwrap_or("none was taken since the daemon was started");
             return refuse(format!("there is no recovery point at {local} yet: {why}"));
         }
@@ -99,7 +102,7 @@ pub(super) fn refuse_run(pair: &PairContext<'_>, requested: RunKind) -> Result<(
         RunKind::Return | RunKind::Stay if !cloned || is_promoted => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }
-        RunKind::Return if let Some(why) = pair.why_no_return() => {
+        RunKind::Return if let Some(why) = why_no_return(pair) => {
             return refuse(format!("{why}: `understudy stay {}` keeps the service at {local}", pair.rules.name));
         }
         _ if kind.is_return() && is_old_site_down(pair) => {
@@ -125,7 +128,7 @@ pub(super) fn refuse_run(pair: &PairContext<'_>, requested: RunKind) -> Result<(
 }
 
 /// Refuses a run that the last reading of the sites contradicts. Its steps read the sites again (X9).
-fn refuse_by_sites(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
+fn refuse_by_sites(pair: &Facts<'_>, kind: RunKind) -> Result<(), Refusal> {
     let needs_copy = kind.is_switchover() || kind.is_drill();
     let needs_names = kind.is_switchover() || kind.is_isolated() || kind == RunKind::Restore;
     let missing = pair.missing_copy().map(|copy| &copy.image);
@@ -182,14 +185,14 @@ pub(super) fn switchover(promote: bool) -> RunKind {
 ///
 /// - `recover`: the path whose lost files are to be copied back, as it was typed.
 pub(super) fn refuse_inspection(
-    pair: &PairContext<'_>,
+    pair: &Facts<'_>,
     snapshot: &str,
     for_ms: u64,
     recover: Option<&str>,
 ) -> Result<(), Refusal> {
     let snapshot = without_image(snapshot);
     if let Some(point) = RecoveryPoint::named(snapshot) {
-        pair.refuse_unlisted(point)?;
+        refuse_unlisted(pair, point)?;
     } else if KeptSnapshot::named(snapshot).is_none() {
         return Err(Refusal::new(format!(
             "{snapshot:?} is neither a recovery point nor a snapshot that a return has kept: `understudy points` lists both"
@@ -208,7 +211,7 @@ pub(super) fn refuse_inspection(
 ///
 /// - `recover`: the path whose lost files are copied back, and whether that is a dry run.
 pub(super) fn inspect(
-    pair: &mut PairContext<'_>,
+    pair: &mut Effects<'_>,
     consent: Consent,
     snapshot: &str,
     for_ms: u64,
@@ -235,7 +238,7 @@ fn repository_path(typed: &str) -> &str {
 }
 
 /// The kind of run to use. A pair without clones moves by promotion, and a return uses the method of the last move.
-fn effective_kind(pair: &PairContext<'_>, requested: RunKind) -> RunKind {
+fn effective_kind(pair: &Facts<'_>, requested: RunKind) -> RunKind {
     let swapped = pair.durable.run.as_ref().is_some_and(|run| run.kind.swaps_roles());
     match requested {
         RunKind::Switchover if pair.rules.plan.clone.is_none() => RunKind::SwitchoverByPromote,
@@ -245,7 +248,7 @@ fn effective_kind(pair: &PairContext<'_>, requested: RunKind) -> RunKind {
 }
 
 /// Refuses to schedule a switchover for `at_wall_ms`.
-pub(super) fn refuse_plan(pair: &PairContext<'_>, at_wall_ms: i64, promote: bool) -> Result<(), Refusal> {
+pub(super) fn refuse_plan(pair: &Facts<'_>, at_wall_ms: i64, promote: bool) -> Result<(), Refusal> {
     if at_wall_ms <= pair.now.wall_ms {
         return Err(Refusal::new("that time is over: leave `--at` out to begin now"));
     }
@@ -254,14 +257,14 @@ pub(super) fn refuse_plan(pair: &PairContext<'_>, at_wall_ms: i64, promote: bool
 }
 
 /// Schedules a switchover.
-pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: String) -> String {
+pub(super) fn plan(pair: &mut Effects<'_>, plan: PlannedSwitchover, why: String) -> String {
     let minutes = plan.at_wall_ms.saturating_sub(pair.now.wall_ms) / 60_000;
     pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: Some(plan), why });
     format!("planned: it begins in {} h {} min, if both sites are healthy then", minutes / 60, minutes % 60)
 }
 
 /// Refuses a switchover for reasons that do not depend on its time.
-fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
+fn refuse_switchover(pair: &Facts<'_>, kind: RunKind) -> Result<(), Refusal> {
     match &pair.durable.role {
         Role::AtRemote => {}
         Role::AtLocal => return Err(Refusal::new(format!("{} is active already", pair.site(Site::Local)))),
@@ -282,36 +285,34 @@ fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusa
     }
 }
 
-impl PairContext<'_> {
-    /// Starts a scheduled switchover that is due, or reports why it cannot start. Called on every tick.
-    pub(crate) fn begin_planned(&mut self) {
-        let Some(planned) = self.durable.planned.clone().filter(|plan| plan.at_wall_ms <= self.now.wall_ms) else {
-            return;
-        };
-        let waited_ms = self.now.wall_ms.saturating_sub(planned.at_wall_ms);
-        let late = waited_ms > signed(millis(LATE));
-        if !late && self.durable.open_run().is_some_and(|run| !run.is_preparing()) {
-            return;
-        }
-        let kind = switchover(planned.promote);
-        let allowed =
-            if late { Err(Refusal::new("its time was more than 10 minutes ago")) } else { refuse_run(self, kind) };
-        match allowed {
-            // The start of the run also clears the schedule, so a crash cannot lose one of the two.
-            Ok(()) => drop(start_run(self, kind, Consent { by: planned.by, reason: "as planned".into() }, Vec::new())),
-            // Right after a restart, the daemon does not know the state of the sites yet.
-            Err(_) if waited_ms < signed(millis(OBSTACLE_WAIT)) => {}
-            Err(refusal) => {
-                self.journal(Record::SwitchoverPlanned { pair: self.name(), plan: None, why: refusal.why.clone() });
-                let message = format!("The planned switchover did not begin: {}. Run the command again", refusal.why);
-                self.page(PageKind::Warning, message);
-            }
+/// Starts a scheduled switchover that is due, or reports why it cannot start. Called on every tick.
+pub(crate) fn begin_planned(pair: &mut Effects<'_>) {
+    let Some(planned) = pair.durable.planned.clone().filter(|plan| plan.at_wall_ms <= pair.now.wall_ms) else {
+        return;
+    };
+    let waited_ms = pair.now.wall_ms.saturating_sub(planned.at_wall_ms);
+    let late = waited_ms > signed(millis(LATE));
+    if !late && pair.durable.open_run().is_some_and(|run| !run.is_preparing()) {
+        return;
+    }
+    let kind = switchover(planned.promote);
+    let allowed =
+        if late { Err(Refusal::new("its time was more than 10 minutes ago")) } else { refuse_run(pair, kind) };
+    match allowed {
+        // The start of the run also clears the schedule, so a crash cannot lose one of the two.
+        Ok(()) => drop(start_run(pair, kind, Consent { by: planned.by, reason: "as planned".into() }, Vec::new())),
+        // Right after a restart, the daemon does not know the state of the sites yet.
+        Err(_) if waited_ms < signed(millis(OBSTACLE_WAIT)) => {}
+        Err(refusal) => {
+            pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: None, why: refusal.why.clone() });
+            let message = format!("The planned switchover did not begin: {}. Run the command again", refusal.why);
+            pair.page(PageKind::Warning, message);
         }
     }
 }
 
 /// Probes need several readings to rise, so one success, or an answer to the standing fence, counts too.
-fn is_old_site_down(pair: &PairContext<'_>) -> bool {
+fn is_old_site_down(pair: &Facts<'_>) -> bool {
     let old_site = &pair.durable.old_site;
     let has_answered = matches!(old_site.writes, Writes::Accepted | Writes::Refused) || old_site.writable_for_ms > 0;
     let mut probes = pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain));

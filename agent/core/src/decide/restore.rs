@@ -5,8 +5,9 @@
 use std::time::Duration;
 
 use super::planned::{refuse_run, start_run};
+use super::recovery_points::refuse_unlisted;
 use super::stopped::restore_minutes;
-use crate::detect::PairContext;
+use crate::detect::{Effects, Facts};
 use crate::model::{ANY_LOSS, Accepted, Consent, RecoveryPoint, Refusal, RunKind, Site, Step, in_words, note};
 
 /// The kind of run that an operator asks for, with or without `--no-check`.
@@ -16,12 +17,12 @@ pub(super) fn restore_kind(no_check: bool) -> RunKind {
 
 /// Refuses a restore. Without a consent, the refusal says what the restore would undo, and which command accepts that.
 pub(super) fn refuse_restore(
-    pair: &PairContext<'_>,
+    pair: &Facts<'_>,
     kind: RunKind,
     point: RecoveryPoint,
     accept_loss_ms: Option<u64>,
 ) -> Result<(), Refusal> {
-    pair.refuse_unlisted(point)?;
+    refuse_unlisted(pair, point)?;
     let there = pair.site(Site::Remote);
     if pair.rules.plan.clone.is_none() || pair.held_only().contains(&point) {
         return Err(Refusal::new(format!(
@@ -50,7 +51,7 @@ pub(super) fn refuse_restore(
 
 /// Starts a restore that may undo the changes of `accepted_ms`.
 pub(super) fn restore(
-    pair: &mut PairContext<'_>,
+    pair: &mut Effects<'_>,
     consent: Consent,
     kind: RunKind,
     point: RecoveryPoint,
@@ -63,7 +64,7 @@ pub(super) fn restore(
     start_run(pair, kind, consent, notes)
 }
 
-fn what_it_undoes(pair: &PairContext<'_>, kind: RunKind, point: RecoveryPoint, age_ms: u64) -> String {
+fn what_it_undoes(pair: &Facts<'_>, kind: RunKind, point: RecoveryPoint, age_ms: u64) -> String {
     let there = pair.site(Site::Remote);
     let age = in_words(Duration::from_millis(age_ms));
     let minutes = restore_minutes(pair.durable.drill, pair.copy_status().as_ref(), point, pair.now);

@@ -1,20 +1,24 @@
 //! Turns a verdict into an automatic run or an approval request.
 
-use super::gates::Initiator;
+use super::approval::{new_request, submit_request, void_request};
+use super::evidence::{current_evidence, evidence_since};
+use super::gates::{Initiator, describe_gate, read_gates};
+use super::replica::awaits_first_lease;
 use super::state::DecisionState;
-use crate::detect::PairContext;
+use crate::detect::{Effects, Facts};
 use crate::model::{
     Authority, Command, Consent, DB_FLUSH_MS, DurablePair, Gate, GateState, LossBound, Mode, PageKind, Phase, Record,
     RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
 };
+use crate::run::results::report_role;
 
 impl DecisionState {
     /// With no move under way, starts a failover or requests approval if the verdict calls for it.
-    pub fn decide(&mut self, pair: &mut PairContext<'_>) {
+    pub fn decide(&mut self, pair: &mut Effects<'_>) {
         if pair.watch.verdict != Verdict::SiteDown || pair.durable.role != Role::AtRemote || pair.is_only_watched() {
             return;
         }
-        if pair.awaits_first_lease() {
+        if awaits_first_lease(pair) {
             return;
         }
         // A preparation is being removed. The next approval request waits until that is done.
@@ -26,7 +30,7 @@ impl DecisionState {
             return;
         }
         if !self.shadowed || pair.rules.mode == Mode::Auto {
-            let automatic: Vec<(Gate, bool)> = pair.gates(Initiator::Automatic);
+            let automatic: Vec<(Gate, bool)> = read_gates(pair, Initiator::Automatic);
             self.shadow(pair, &automatic);
             if automatic.iter().all(|(_, open)| *open) {
                 return start_automatic(pair);
@@ -42,7 +46,7 @@ impl DecisionState {
 
     /// Records what `auto` would have done, in every mode: the first gate that is closed for another reason than the
     /// mode. It is recorded again whenever that gate changes, until `auto` would have acted.
-    fn shadow(&mut self, pair: &mut PairContext<'_>, automatic: &[(Gate, bool)]) {
+    fn shadow(&mut self, pair: &mut Effects<'_>, automatic: &[(Gate, bool)]) {
         // In `observe` the daemon does not hold the lease, but in `auto` it would.
         let by_mode = |gate| gate == Gate::Mode || gate == Gate::Lease && pair.rules.mode == Mode::Observe;
         let closed = automatic.iter().find(|(gate, open)| !open && !by_mode(*gate)).map(|(gate, _)| *gate);
@@ -55,48 +59,48 @@ impl DecisionState {
         if closed.is_some() && self.shadow_gate == before {
             return;
         }
-        let decided_by = closed.map(|gate| pair.describe_gate(Initiator::Automatic, gate));
+        let decided_by = closed.map(|gate| describe_gate(pair, Initiator::Automatic, gate));
         pair.journal(Record::Shadow { pair: pair.name(), would_act: decided_by.is_none(), decided_by });
     }
 }
 
-fn start_automatic(pair: &mut PairContext<'_>) {
-    let gates = pair.gates(Initiator::Automatic);
+fn start_automatic(pair: &mut Effects<'_>) {
+    let gates = read_gates(pair, Initiator::Automatic);
     let witness = pair.watch.seen.third_site_down(pair.rules, 0, pair.now).unwrap_or_default().to_owned();
-    pair.void_request("decided automatically");
+    void_request(pair, "decided automatically");
     let accepted = LossBound::AtMost(millis(pair.rules.rpo_max));
     start(pair, Authority::Automatic { witness }, gates, accepted, None);
 }
 
 /// Requests approval: once for each outage, and again if the request became void.
-fn request_approval(pair: &mut PairContext<'_>) {
+fn request_approval(pair: &mut Effects<'_>) {
     if pair.durable.request.is_some() {
         return;
     }
     let asking = Initiator::Operator { accept_loss_ms: None };
-    let gates: Vec<(Gate, bool)> = pair.gates(asking);
+    let gates: Vec<(Gate, bool)> = read_gates(pair, asking);
     if let Some((gate, _)) = gates.into_iter().find(|(gate, open)| !open && *gate != Gate::Rpo) {
-        if pair.watch.alarms.is_new_gate(gate) {
-            let why = pair.describe_gate(asking, gate);
+        if pair.alarms_mut().is_new_gate(gate) {
+            let why = describe_gate(pair, asking, gate);
             let message = format!("{} is down, but no failover can start: {why}", pair.site(Site::Remote));
             pair.page(PageKind::SiteDown, message);
         }
         return;
     }
-    let Some(evidence) = pair.evidence() else { return };
-    let request = pair.request(RequestKind::Failover, evidence);
-    pair.submit_request(request);
+    let Some(evidence) = current_evidence(pair) else { return };
+    let request = new_request(pair, RequestKind::Failover, evidence);
+    submit_request(pair, request);
 }
 
 /// No further automatic failover until an operator lifts it (S11).
-pub(crate) fn block(pair: &mut PairContext<'_>) {
+pub(crate) fn block(pair: &mut Effects<'_>) {
     let until_wall_ms = (pair.now + pair.rules.recovery_block).wall_ms;
     pair.journal(Record::Blocked { pair: pair.name(), until_wall_ms });
 }
 
 /// Starts a run. The caller has just evaluated the gates.
 pub(super) fn start(
-    pair: &mut PairContext<'_>,
+    pair: &mut Effects<'_>,
     authority: Authority,
     gates: Vec<GateState>,
     accepted: LossBound,
@@ -113,21 +117,21 @@ pub(super) fn start(
     };
     pair.journal(Record::Gates { pair: pair.name(), at: Step::Recheck, gates });
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
-    pair.report_role();
+    report_role(pair);
     block(pair);
     pair.notify_start();
-    pair.out.push(Command::HoldLease { pair: pair.id });
+    pair.send(Command::HoldLease { pair: pair.id });
 }
 
 /// Starts a run for an operator or the schedule. The caller has checked that it is allowed.
 ///
 /// - `notes`: the operator's arguments, for the steps of the run.
-pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Authority, notes: Vec<(String, String)>) {
+pub(super) fn begin(pair: &mut Effects<'_>, kind: RunKind, authority: Authority, notes: Vec<(String, String)>) {
     let mut run = new_run(pair, kind, authority);
     run.notes.extend(notes);
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     if kind.takes_over() {
-        pair.report_role();
+        report_role(pair);
         block(pair);
     }
     if kind.takes_over() || kind.is_return() || kind.is_restore() || kind == RunKind::Restart {
@@ -136,7 +140,7 @@ pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Author
 }
 
 /// Creates a run that has not started yet.
-pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authority) -> Run {
+pub(super) fn new_run(pair: &Facts<'_>, kind: RunKind, authority: Authority) -> Run {
     let now = pair.now;
     let rules = pair.rules;
     let since = pair.watch.hold.map_or(now, |hold| hold.since);
@@ -174,7 +178,7 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
         destination: if kind.is_return() { rules.sites.remote.clone() } else { rules.sites.local.clone() },
         epoch,
         authority,
-        evidence: pair.evidence_since(since),
+        evidence: evidence_since(pair, since),
         started: now,
         life_since_ms: since.boot_ms,
         accepted: if kind.swaps_roles() { LossBound::AtMost(0) } else { LossBound::Infinite },

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{
     CopyStatus, DemotionUndo, Drill, Ending, NO_REASON, Now, Offer, OperatorCommand, Phase, RecoveryPoint, Routed, Run,
     RunKind, Step, Verdict, VolumeState, Writes, millis,
@@ -20,83 +20,80 @@ const MARGIN_WITHOUT_SIZE: Duration = Duration::from_secs(1800);
 /// What it allows for the start of Nexus until a drill has measured that.
 const UNMEASURED_START: Duration = Duration::from_secs(300);
 
-impl PairContext<'_> {
-    /// Whether a run has left Nexus at the other site stopped or read-only, and a restart could undo that.
-    pub(super) fn can_restart(&self) -> bool {
-        let outstanding = &self.durable.outstanding;
-        let swaps_back = outstanding.remote.demoted.as_ref().is_some_and(|one| one.undo == DemotionUndo::SwapBack);
-        // A failover has promoted the image here since the other one was demoted, so this site may have newer data.
-        let is_superseded = self.is_sole_primary() && !swaps_back;
-        outstanding.needs_restart() && !is_superseded
-    }
+/// Whether a run has left Nexus at the other site stopped or read-only, and a restart could undo that.
+pub(super) fn can_restart(pair: &Facts<'_>) -> bool {
+    let outstanding = &pair.durable.outstanding;
+    let swaps_back = outstanding.remote.demoted.as_ref().is_some_and(|one| one.undo == DemotionUndo::SwapBack);
+    // A failover has promoted the image here since the other one was demoted, so this site may have newer data.
+    let is_superseded = pair.is_sole_primary() && !swaps_back;
+    outstanding.needs_restart() && !is_superseded
+}
 
-    /// Whether a reading shows that the site answers, that its image has no mark, and that users are not routed here (X9).
-    pub(super) fn is_restart_due(&self) -> bool {
-        if !self.can_restart() || self.watch.hold.is_some() || self.watch.verdict == Verdict::Blind {
-            return false;
+/// Whether a reading shows that the site answers, that its image has no mark, and that users are not routed here (X9).
+pub(super) fn is_restart_due(pair: &Facts<'_>) -> bool {
+    if !can_restart(pair) || pair.watch.hold.is_some() || pair.watch.verdict == Verdict::Blind {
+        return false;
+    }
+    // The end of a run makes the volume at this site unknown, until a later reading.
+    let is_after_run = pair.durable.volumes.local != VolumeState::Unknown;
+    pair.sites().is_some_and(|sites| {
+        is_after_run
+            && sites.remote.volume == VolumeState::Mirrored
+            && (sites.route == Routed::There
+                || sites.route != Routed::Here && sites.local.volume == VolumeState::Absent)
+            && sites.local.nexus != Writes::Accepted
+            && pair.is_storage_up()
+    })
+}
+
+/// Whether a restart is under way, or it or a roll-back has just succeeded, at a site that is still up.
+pub(super) fn was_restarted(pair: &Facts<'_>) -> bool {
+    let is_recent = |at: Now| pair.now.wall_ms.abs_diff(at.wall_ms) < millis(pair.policy.blind_page);
+    let restarts = |run: &Run| match run.phase {
+        _ if run.kind != RunKind::Restart => {
+            run.was_begun(Step::Stop) && run.done_at(Step::RollBack).is_some_and(is_recent)
         }
-        // The end of a run makes the volume at this site unknown, until a later reading.
-        let is_after_run = self.durable.volumes.local != VolumeState::Unknown;
-        self.sites().is_some_and(|sites| {
-            is_after_run
-                && sites.remote.volume == VolumeState::Mirrored
-                && (sites.route == Routed::There
-                    || sites.route != Routed::Here && sites.local.volume == VolumeState::Absent)
-                && sites.local.nexus != Writes::Accepted
-                && self.is_storage_up()
-        })
-    }
+        Phase::Forward => run.stuck().next().is_none(),
+        Phase::Ended { at, ending: Ending::Succeeded } => is_recent(at),
+        Phase::Ended { .. } | Phase::RollingBack { .. } => false,
+    };
+    pair.watch.hold.is_none() && pair.durable.run.as_ref().is_some_and(restarts)
+}
 
-    /// Whether a restart is under way, or it or a roll-back has just succeeded, at a site that is still up.
-    pub(super) fn was_restarted(&self) -> bool {
-        let is_recent = |at: Now| self.now.wall_ms.abs_diff(at.wall_ms) < millis(self.policy.blind_page);
-        let restarts = |run: &Run| match run.phase {
-            _ if run.kind != RunKind::Restart => {
-                run.was_begun(Step::Stop) && run.done_at(Step::RollBack).is_some_and(is_recent)
-            }
-            Phase::Forward => run.stuck().next().is_none(),
-            Phase::Ended { at, ending: Ending::Succeeded } => is_recent(at),
-            Phase::Ended { .. } | Phase::RollingBack { .. } => false,
-        };
-        self.watch.hold.is_none() && self.durable.run.as_ref().is_some_and(restarts)
+/// The restore that finishes a partly overwritten image at a site that is up.
+pub(super) fn restore_to_finish(pair: &Facts<'_>) -> Option<Offer> {
+    let is_marked = pair.sites().is_some_and(|sites| matches!(sites.remote.volume, VolumeState::Overwritten { .. }));
+    if !is_marked || pair.watch.hold.is_some() || !pair.is_storage_up() || pair.durable.open_run().is_some() {
+        return None;
     }
+    let point = match pair.durable.outstanding.remote.restored.as_ref().and_then(|one| one.point.as_ref()) {
+        Some(snapshot) => RecoveryPoint::named(snapshot)?,
+        // The journal is lost. No point is taken of a marked image, so the newest is from before that restore.
+        None => pair.durable.point.filter(|_| match &pair.durable.volumes.local {
+            VolumeState::Clone(clone) => !clone.may_have_served(),
+            local => *local == VolumeState::Absent,
+        })?,
+    };
+    // Somebody may have removed its snapshot there.
+    let point = std::iter::once(point).chain(pair.durable.point).find(|point| !pair.held_only().contains(point))?;
+    Some(restore_offer(pair, point, true))
+}
 
-    /// The restore that finishes a partly overwritten image at a site that is up.
-    pub(super) fn restore_to_finish(&self) -> Option<Offer> {
-        let is_marked =
-            self.sites().is_some_and(|sites| matches!(sites.remote.volume, VolumeState::Overwritten { .. }));
-        if !is_marked || self.watch.hold.is_some() || !self.is_storage_up() || self.durable.open_run().is_some() {
-            return None;
-        }
-        let point = match self.durable.outstanding.remote.restored.as_ref().and_then(|one| one.point.as_ref()) {
-            Some(snapshot) => RecoveryPoint::named(snapshot)?,
-            // The journal is lost. No point is taken of a marked image, so the newest is from before that restore.
-            None => self.durable.point.filter(|_| match &self.durable.volumes.local {
-                VolumeState::Clone(clone) => !clone.may_have_served(),
-                local => *local == VolumeState::Absent,
-            })?,
-        };
-        // Somebody may have removed its snapshot there.
-        let point = std::iter::once(point).chain(self.durable.point).find(|point| !self.held_only().contains(point))?;
-        Some(self.restore_offer(point, true))
-    }
+/// The restore to the last recovery point from when Nexus worked, unless the last run has tried that one.
+pub(super) fn restore_to_healthy(pair: &Facts<'_>) -> Option<Offer> {
+    pair.rules.plan.clone.as_ref()?;
+    let tried = pair.durable.run.as_ref().filter(|run| run.kind.is_restore()).and_then(Run::named_point);
+    let point = pair.healthy_point().filter(|point| tried.is_none_or(|tried| tried < *point))?;
+    Some(restore_offer(pair, point, false))
+}
 
-    /// The restore to the last recovery point from when Nexus worked, unless the last run has tried that one.
-    pub(super) fn restore_to_healthy(&self) -> Option<Offer> {
-        self.rules.plan.clone.as_ref()?;
-        let tried = self.durable.run.as_ref().filter(|run| run.kind.is_restore()).and_then(Run::named_point);
-        let point = self.healthy_point().filter(|point| tried.is_none_or(|tried| tried < *point))?;
-        Some(self.restore_offer(point, false))
-    }
-
-    fn restore_offer(&self, point: RecoveryPoint, no_check: bool) -> Offer {
-        let (pair, minutes) =
-            (&self.rules.name, restore_minutes(self.durable.drill, self.copy_status().as_ref(), point, self.now));
-        let flag = if no_check { " --no-check" } else { "" };
-        let command = format!("understudy restore {pair} {point} --accept-loss {minutes}m{flag}");
-        let accept_loss_ms = Some(minutes.saturating_mul(60_000));
-        Offer { command, order: OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check } }
-    }
+fn restore_offer(facts: &Facts<'_>, point: RecoveryPoint, no_check: bool) -> Offer {
+    let (pair, minutes) =
+        (&facts.rules.name, restore_minutes(facts.durable.drill, facts.copy_status().as_ref(), point, facts.now));
+    let flag = if no_check { " --no-check" } else { "" };
+    let command = format!("understudy restore {pair} {point} --accept-loss {minutes}m{flag}");
+    let accept_loss_ms = Some(minutes.saturating_mul(60_000));
+    Offer { command, order: OperatorCommand::Restore { reason: NO_REASON.into(), point, accept_loss_ms, no_check } }
 }
 
 /// The value that is offered for `--accept-loss` with `point`. Users go on uploading while the operator reads it, while Nexus starts on

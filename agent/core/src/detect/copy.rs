@@ -1,11 +1,11 @@
 //! What the comparison says of the copy at this site (X5).
 //!
-//! Start reading at [`PairContext::copy_status`].
+//! Start reading at [`Facts::copy_status`].
 
-use super::context::PairContext;
+use super::facts::Facts;
 use crate::model::{Comparison, CopyState, CopyStatus, ImageName, Role};
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// None where this site does not stand by with a copy of the images.
     pub fn copy_status(&self) -> Option<CopyStatus> {
         if !self.rules.plan.mirrored || self.durable.role != Role::AtRemote || self.is_copy_gone() {
@@ -28,7 +28,7 @@ impl PairContext<'_> {
             }
             Some(_) => CopyState::Equal,
         };
-        let used = proven.filter(|_| self.run_kind().is_takeover() && self.clones_proven_point());
+        let used = proven.filter(|_| self.run_kind().is_takeover() && clones_proven_point(self));
         let watch = &self.watch.comparing;
         Some(CopyStatus {
             state,
@@ -51,13 +51,13 @@ impl PairContext<'_> {
     pub fn damaged_clone(&self) -> Option<&ImageName> {
         let is_suspect = self.chosen_point().is_some_and(|point| self.durable.history.differing.contains(&point));
         let is_equal = |point| self.was_found_equal(point) && Some(point) <= self.proven_point();
-        let is_sound = self.clones_proven_point() || self.chosen_point().is_some_and(is_equal);
+        let is_sound = clones_proven_point(self) || self.chosen_point().is_some_and(is_equal);
         let differing = self.differing_images().next().filter(|_| !is_sound);
         differing.or(self.rules.images.first().filter(|_| is_suspect))
     }
+}
 
-    fn clones_proven_point(&self) -> bool {
-        let proven = self.proven_point().map(|point| point.taken_ms);
-        proven.is_some() && self.cloned_points().first().is_some_and(|point| point.source_time_ms == proven)
-    }
+fn clones_proven_point(pair: &Facts<'_>) -> bool {
+    let proven = pair.proven_point().map(|point| point.taken_ms);
+    proven.is_some() && pair.cloned_points().first().is_some_and(|point| point.source_time_ms == proven)
 }

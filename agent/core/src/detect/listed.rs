@@ -1,9 +1,9 @@
 //! What the last reading of this site lists: the copy, its recovery points, and those that are only held.
 
-use super::context::PairContext;
+use super::facts::Facts;
 use crate::model::{ImageFacts, RecoveryPoint};
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// The points that are complete at this site, oldest first.
     pub fn listed_points(&self) -> &[RecoveryPoint] {
         let facts = self.watch.seen.mirror.as_ref().filter(|_| self.rules.plan.takes_points());

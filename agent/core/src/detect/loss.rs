@@ -1,14 +1,15 @@
 //! Computes what a failover would lose now, or why that is unknown (S8).
 //!
-//! An operator may accept an unknown loss with `--accept-loss unknown`. Start reading at [`PairContext::bound`].
+//! An operator may accept an unknown loss with `--accept-loss unknown`. Start reading at [`Facts::bound`].
 
-use super::context::PairContext;
+use super::effects::Effects;
+use super::facts::Facts;
 use crate::model::{
     DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, Mode, RecoveryPoint, Site, loss_bound, millis,
     signed, skew_ms,
 };
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// What a takeover would leave now.
     pub fn points(&self) -> Vec<ImagePoint> {
         if self.run_kind().is_takeover() { self.cloned_points() } else { self.promoted_points() }
@@ -21,8 +22,8 @@ impl PairContext<'_> {
             return LossBound::AtMost(0);
         }
         match self.run_kind().is_takeover() {
-            true => self.bound_of_clone(&self.cloned_points()),
-            false => self.bound_of(&self.promoted_points(), millis(self.rules.writeback_window)),
+            true => bound_of_clone(self, &self.cloned_points()),
+            false => bound_of(self, &self.promoted_points(), millis(self.rules.writeback_window)),
         }
     }
 
@@ -41,47 +42,13 @@ impl PairContext<'_> {
     /// What a takeover on the chosen `point` would lose.
     pub fn bound_on(&self, point: RecoveryPoint) -> LossBound {
         let points: Vec<_> = self.rules.images.iter().map(|image| ImagePoint::cloned(image.clone(), point)).collect();
-        self.bound_of_clone(&points)
-    }
-
-    fn bound_of_clone(&self, points: &[ImagePoint]) -> LossBound {
-        if self.damaged_clone().is_some() || self.is_dated_ahead(points) {
-            return LossBound::Infinite;
-        }
-        // A recovery point was either synced first or backdated.
-        self.bound_of(points, DB_FLUSH_MS)
-    }
-
-    /// Whether a point that was taken after this one has an earlier time, by more than backdating and the clock error explain.
-    fn is_dated_ahead(&self, points: &[ImagePoint]) -> bool {
-        let Some(taken_ms) = points.first().and_then(|point| point.source_time_ms) else { return false };
-        let explained_ms = millis(self.rules.writeback_window).saturating_add(self.durable.clock_error_ms.unwrap_or(0));
-        let mut later = self.listed_points().iter().skip_while(|point| point.taken_ms != taken_ms);
-        later.any(|point| taken_ms.saturating_sub(point.taken_ms) > signed(explained_ms))
-    }
-
-    /// The clock error to record, now that `measured_ms` was measured. In `observe` no new points would ever end a doubt.
-    pub(super) fn clock_error_of_points(&mut self, measured_ms: u64) -> u64 {
-        match self.durable.point.filter(|_| self.can_clone() && self.rules.mode != Mode::Observe) {
-            Some(newest) => self.watch.points.clock.error_ms(self.durable.clock_error_ms, measured_ms, newest),
-            None => measured_ms,
-        }
+        bound_of_clone(self, &points)
     }
 
     /// What a takeover on a clone would lose, if a promotion is chosen because it loses less.
     pub fn bound_on_older_clone(&self) -> Option<LossBound> {
         let is_chosen = self.durable.moving_run().is_none() && self.can_clone() && self.does_promotion_lose_less();
-        is_chosen.then(|| self.bound_of(&self.cloned_points(), DB_FLUSH_MS))
-    }
-
-    fn bound_of(&self, points: &[ImagePoint], writeback_ms: u64) -> LossBound {
-        if skew_ms(points).is_none_or(|skew| skew > millis(self.rules.skew_max)) {
-            return LossBound::Infinite;
-        }
-        let end_wall_ms = self.served_until().unwrap_or(self.now.wall_ms);
-        let now_wall_ms = self.now.wall_ms;
-        let clock_error_ms = self.durable.clock_error_ms;
-        loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
+        is_chosen.then(|| bound_of(self, &self.cloned_points(), DB_FLUSH_MS))
     }
 
     /// The end of the loss window, if a third-site witness reports Down. It is the later of two times: one probe period
@@ -137,7 +104,7 @@ impl PairContext<'_> {
         }
         let not_read = || Some(format!("the images at {here} were not read yet"));
         let Some((_, facts)) = &self.watch.seen.mirror else { return not_read() };
-        if let Some(why) = facts.images.iter().find_map(|image| self.why_of(image)) {
+        if let Some(why) = facts.images.iter().find_map(|image| why_of(self, image)) {
             return Some(why);
         }
         if self.durable.clock_error_ms.is_none() {
@@ -147,7 +114,7 @@ impl PairContext<'_> {
             ));
         }
         let points = self.points();
-        if self.run_kind().is_takeover() && self.is_dated_ahead(&points) {
+        if self.run_kind().is_takeover() && is_dated_ahead(self, &points) {
             return Some(
                 "the recovery point was taken before a clock was set back, so it is older than its name says".into(),
             );
@@ -165,43 +132,77 @@ impl PairContext<'_> {
             (None, _) => not_read(),
         }
     }
+}
 
-    /// Why this image makes the loss unknown, if it does.
-    fn why_of(&self, image: &ImageFacts) -> Option<String> {
-        let name = &image.image;
-        if image.gone {
-            return (!self.run_kind().is_takeover())
-                .then(|| format!("{} has no copy of {name}", self.site(Site::Local)));
-        }
-        if image.split_brain {
-            return Some(format!("rbd-mirror reports a split-brain for {name}, and copies nothing to it"));
-        }
-        if image.orphan {
-            return Some(format!("{name} has the marker of a forced promotion that did not finish"));
-        }
-        if image.primary {
-            let by_us = self.durable.promoted.contains_key(name);
-            let here = self.site(Site::Local);
-            return (!by_us).then(|| format!("{name} is primary at {here} already, and no run promoted it"));
-        }
-        if let Some(mark) = self.durable.in_doubt_mark(image) {
-            return Some(format!(
-                "run {} interrupted the copy of {name}, and it may lack object {} although Ceph calls it complete: wait until it \
-                 has been compared (docs/on-call.md, \"A copy in doubt\")",
-                mark.run, mark.copy.object
-            ));
-        }
-        if image.half_demoted {
-            return Some(format!(
-                "only a part of the demotion of {name} was copied: a promote would leave a mixture of old and new data"
-            ));
-        }
-        let Some(newest) = image.newest_complete else { return Some(format!("{name} was never copied completely")) };
-        (image.syncing.is_some() && self.durable.times.latest(name, ..newest).is_none()).then(|| {
-            format!(
-                "{name} is in the middle of a copy, and only one complete copy of it was seen: a promote may leave an empty image \
-                 (docs/on-call.md, \"A copy that must not be promoted\")"
-            )
-        })
+fn bound_of_clone(pair: &Facts<'_>, points: &[ImagePoint]) -> LossBound {
+    if pair.damaged_clone().is_some() || is_dated_ahead(pair, points) {
+        return LossBound::Infinite;
     }
+    // A recovery point was either synced first or backdated.
+    bound_of(pair, points, DB_FLUSH_MS)
+}
+
+/// Whether a point that was taken after this one has an earlier time, by more than backdating and the clock error explain.
+fn is_dated_ahead(pair: &Facts<'_>, points: &[ImagePoint]) -> bool {
+    let Some(taken_ms) = points.first().and_then(|point| point.source_time_ms) else { return false };
+    let explained_ms = millis(pair.rules.writeback_window).saturating_add(pair.durable.clock_error_ms.unwrap_or(0));
+    let mut later = pair.listed_points().iter().skip_while(|point| point.taken_ms != taken_ms);
+    later.any(|point| taken_ms.saturating_sub(point.taken_ms) > signed(explained_ms))
+}
+
+/// The clock error to record, now that `measured_ms` was measured. In `observe` no new points would ever end a doubt.
+pub(super) fn clock_error_of_points(pair: &mut Effects<'_>, measured_ms: u64) -> u64 {
+    let recorded_ms = pair.durable.clock_error_ms;
+    match pair.durable.point.filter(|_| pair.can_clone() && pair.rules.mode != Mode::Observe) {
+        Some(newest) => pair.points_mut().clock.error_ms(recorded_ms, measured_ms, newest),
+        None => measured_ms,
+    }
+}
+
+fn bound_of(pair: &Facts<'_>, points: &[ImagePoint], writeback_ms: u64) -> LossBound {
+    if skew_ms(points).is_none_or(|skew| skew > millis(pair.rules.skew_max)) {
+        return LossBound::Infinite;
+    }
+    let end_wall_ms = pair.served_until().unwrap_or(pair.now.wall_ms);
+    let now_wall_ms = pair.now.wall_ms;
+    let clock_error_ms = pair.durable.clock_error_ms;
+    loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
+}
+
+/// Why this image makes the loss unknown, if it does.
+fn why_of(pair: &Facts<'_>, image: &ImageFacts) -> Option<String> {
+    let name = &image.image;
+    if image.gone {
+        return (!pair.run_kind().is_takeover()).then(|| format!("{} has no copy of {name}", pair.site(Site::Local)));
+    }
+    if image.split_brain {
+        return Some(format!("rbd-mirror reports a split-brain for {name}, and copies nothing to it"));
+    }
+    if image.orphan {
+        return Some(format!("{name} has the marker of a forced promotion that did not finish"));
+    }
+    if image.primary {
+        let by_us = pair.durable.promoted.contains_key(name);
+        let here = pair.site(Site::Local);
+        return (!by_us).then(|| format!("{name} is primary at {here} already, and no run promoted it"));
+    }
+    if let Some(mark) = pair.durable.in_doubt_mark(image) {
+        return Some(format!(
+            "run {} interrupted the copy of {name}, and it may lack object {} although Ceph calls it complete: wait until it \
+             has been compared (docs/on-call.md, \"A copy in doubt\")",
+            mark.run, mark.copy.object
+        ));
+    }
+    if image.half_demoted {
+        return Some(format!(
+            "only a part of the demotion of {name} was copied: a promote would leave a mixture of old and new data"
+        ));
+    }
+    let Some(newest) = image.newest_complete else { return Some(format!("{name} was never copied completely")) };
+    (image.syncing.is_some() && pair.durable.times.latest(name, ..newest).is_none()).then(|| {
+        format!(
+            "{name} is in the middle of a copy, and only one complete copy of it was seen: a promote may leave an empty image \
+             (docs/on-call.md, \"A copy that must not be promoted\")"
+        )
+    })
 }

@@ -1,35 +1,36 @@
 //! Turns readings into a verdict: the state of both sites, and of the daemon itself.
 //!
-//! Start reading at [`PairContext::evaluate`]. Readings enter through `readings.rs`, and `conclusions/` says what follows from them.
+//! Start reading at [`evaluate_verdict`](crate::detect::verdict::evaluate_verdict). Readings enter through `readings.rs`, and `conclusions/` says what follows from them.
 
 mod alarms;
 mod automatic;
-mod checks;
+pub(crate) mod checks;
 mod clock;
-mod conclusions;
-mod context;
+pub(crate) mod conclusions;
 mod copy;
 mod current;
+mod effects;
+mod facts;
 mod failure_history;
-mod health;
-mod history;
+pub(crate) mod health;
 mod hold_down;
 mod listed;
 mod loss;
 mod observations;
-mod old_site;
+pub(crate) mod old_site;
 mod proven;
 mod quorum;
-mod readings;
-mod recovery;
+pub(crate) mod readings;
+pub(crate) mod recovery;
+pub(crate) mod recovery_points;
 mod self_check;
 mod signal;
-mod sites;
+pub(crate) mod sites;
 mod standby;
 mod third_site;
-mod usable;
+pub(crate) mod usable;
 mod users;
-mod verdict;
+pub(crate) mod verdict;
 mod watch;
 mod way;
 mod witness;
@@ -38,7 +39,8 @@ pub use self::hold_down::MIN_ROUNDS;
 pub use self::quorum::DomainState;
 
 pub(crate) use self::alarms::{ConditionTimer, due};
-pub(crate) use self::context::PairContext;
+pub(crate) use self::effects::Effects;
+pub(crate) use self::facts::Facts;
 pub(crate) use self::quorum::{QuorumRecheck, recheck_quorum};
 pub(crate) use self::readings::MIN_CLOCK_JUMP_MS;
 pub(crate) use self::self_check::SelfCheckState;

@@ -1,9 +1,11 @@
 //! Detects and reports that the old site accepts writes again. `decide/standing_fence.rs` fences it. Writes there never
 //! make it the active site automatically (S12).
 
-use super::context::PairContext;
+use super::effects::Effects;
+use super::facts::Facts;
 use super::observations::Observations;
 use super::signal::Signal;
+use super::watch::WatchState;
 use crate::model::note::FROZEN;
 use crate::model::{
     Domain, Notes, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, StepStatus, Writers, Writes, signed,
@@ -12,71 +14,7 @@ use crate::model::{
 /// Ceph keeps reporting the status of a dead mirror daemon for 30 s, so a reading is trusted only well after that.
 const STALE_STATUS_MS: u64 = 60_000;
 
-impl PairContext<'_> {
-    /// The local images may be primary, so a remote Nexus that serves is a second writer.
-    pub(super) fn watch_for_return(&mut self) {
-        let Some(since_ms) = self.moved_since() else { return };
-        let reported = self.watch.alarms.returned;
-        let served = self.second_writer(since_ms);
-        let is_fenced = served.is_none() && self.writers(since_ms).is_some_and(|read| read.remote != Writes::Unknown);
-        let takes_writes = self.writers(since_ms).is_some_and(|read| read.remote == Writes::Accepted);
-        let still_reported = reported.serving && !is_fenced && (takes_writes || !self.is_silent());
-        let both = self.two_primaries(since_ms);
-        self.watch.alarms.returned.serving = still_reported;
-        self.note_two_primaries(both.is_some());
-        let remote = self.site(Site::Remote).to_owned();
-        let is_image_only = served.is_none();
-        let seen = match (served, both) {
-            (Some(seen), _) if !still_reported => {
-                self.watch.alarms.returned.serving = true;
-                seen
-            }
-            (None, Some(image)) if !still_reported && reported.both_ms.is_none() => {
-                format!("image {image} is primary at both sites")
-            }
-            _ => return,
-        };
-        self.journal(Record::OldPrimaryReturned { pair: self.name(), seen: seen.clone(), is_image_only });
-        let rest = match self.durable.role {
-            Role::AtLocal => format!("The route stays at {}", self.site(Site::Local)),
-            Role::AtRemote | Role::Moving { .. } => {
-                "The images at the standby site may be primaries already, and the failover is not over".into()
-            }
-        };
-        if self.rules.plan.purpose == Purpose::Route {
-            let (here, pair) = (self.site(Site::Local), &self.rules.name);
-            let message =
-                format!("{seen}. Traffic is still routed to {here}: `understudy return {pair}` routes it back");
-            return self.page(PageKind::OldPrimaryReturned, message);
-        }
-        self.page(
-            PageKind::OldPrimaryReturned,
-            format!("{seen}. Both sites may take writes: keep users away from {remote}. {rest}"),
-        );
-    }
-
-    /// Applies a reading of which sites accept writes.
-    pub(crate) fn read_writers(&mut self, started_ms: u64, writers: Writers) {
-        let Some(since_ms) = self.moved_since() else { return };
-        let before_ms = self.watch.fence.reading.map_or(since_ms, |(at_ms, _)| at_ms);
-        if started_ms < before_ms {
-            return;
-        }
-        let before = self.watch.fence.reading.replace((started_ms, writers));
-        if before.is_none_or(|(_, before)| before.remote != writers.remote) {
-            self.watch.fence.unchanged_since_ms = started_ms;
-        }
-        if writers.remote != self.durable.old_site.writes {
-            let after_wall_ms = self.now.wall_ms.saturating_sub(signed(self.now.boot_ms.saturating_sub(before_ms)));
-            self.journal(Record::OldSiteRead { pair: self.name(), writes: writers.remote, after_wall_ms });
-        }
-    }
-
-    /// The newest reading of which sites accept writes, if it began at or after `since_ms`.
-    fn writers(&self, since_ms: u64) -> Option<Writers> {
-        self.watch.fence.reading.filter(|(at_ms, _)| *at_ms >= since_ms).map(|(_, writers)| writers)
-    }
-
+impl Facts<'_> {
     /// Describes the evidence that the old site accepts writes although it must not.
     pub(crate) fn second_writer(&self, since_ms: u64) -> Option<String> {
         let (remote, last) = (self.site(Site::Remote), self.durable.run.as_ref());
@@ -133,28 +71,91 @@ impl PairContext<'_> {
             }
         }
     }
+}
 
-    /// Whether the remote Nexus is steadily down. A flapping Nexus counts as a single return.
-    fn is_silent(&self) -> bool {
-        let mut service = self.watch.seen.remote(self.rules, Domain::Service);
-        service.all(|(_, signal)| signal.state.is_down() && !signal.is_flapping(&self.rules.flap, self.now))
-    }
-
-    /// An image that is primary at both sites, by a reading that began long enough after the local one was promoted.
-    fn two_primaries(&self, since_ms: u64) -> Option<String> {
-        let (_, facts) = self.watch.seen.mirror.as_ref().filter(|(at_ms, _)| *at_ms > since_ms + STALE_STATUS_MS)?;
-        let both = facts.images.iter().find(|image| image.primary && image.peer_primary)?;
-        Some(both.image.to_string())
-    }
-
-    fn note_two_primaries(&mut self, both: bool) {
-        let Some((at_ms, _)) = self.watch.seen.mirror else { return };
-        let returned = &mut self.watch.alarms.returned;
-        if both {
-            returned.both_ms = Some(at_ms);
-        } else if returned.both_ms.is_some_and(|last| at_ms > last + STALE_STATUS_MS) {
-            returned.both_ms = None;
+/// The local images may be primary, so a remote Nexus that serves is a second writer.
+pub(super) fn watch_for_return(effects: &mut Effects<'_>) {
+    let Some(since_ms) = effects.moved_since() else { return };
+    let reported = effects.watch.alarms.returned;
+    let served = effects.second_writer(since_ms);
+    let is_fenced = served.is_none() && writers(effects, since_ms).is_some_and(|read| read.remote != Writes::Unknown);
+    let takes_writes = writers(effects, since_ms).is_some_and(|read| read.remote == Writes::Accepted);
+    let still_reported = reported.serving && !is_fenced && (takes_writes || !is_silent(effects));
+    let both = two_primaries(effects.watch, since_ms);
+    effects.alarms_mut().returned.serving = still_reported;
+    note_two_primaries(effects, both.is_some());
+    let remote = effects.site(Site::Remote).to_owned();
+    let is_image_only = served.is_none();
+    let seen = match (served, both) {
+        (Some(seen), _) if !still_reported => {
+            effects.alarms_mut().returned.serving = true;
+            seen
         }
+        (None, Some(image)) if !still_reported && reported.both_ms.is_none() => {
+            format!("image {image} is primary at both sites")
+        }
+        _ => return,
+    };
+    effects.journal(Record::OldPrimaryReturned { pair: effects.name(), seen: seen.clone(), is_image_only });
+    let rest = match effects.durable.role {
+        Role::AtLocal => format!("The route stays at {}", effects.site(Site::Local)),
+        Role::AtRemote | Role::Moving { .. } => {
+            "The images at the standby site may be primaries already, and the failover is not over".into()
+        }
+    };
+    if effects.rules.plan.purpose == Purpose::Route {
+        let (here, pair) = (effects.site(Site::Local), &effects.rules.name);
+        let message = format!("{seen}. Traffic is still routed to {here}: `understudy return {pair}` routes it back");
+        return effects.page(PageKind::OldPrimaryReturned, message);
+    }
+    effects.page(
+        PageKind::OldPrimaryReturned,
+        format!("{seen}. Both sites may take writes: keep users away from {remote}. {rest}"),
+    );
+}
+
+/// Applies a reading of which sites accept writes.
+pub(crate) fn read_writers(pair: &mut Effects<'_>, started_ms: u64, writers: Writers) {
+    let Some(since_ms) = pair.moved_since() else { return };
+    let before_ms = pair.watch.fence.reading.map_or(since_ms, |(at_ms, _)| at_ms);
+    if started_ms < before_ms {
+        return;
+    }
+    let before = pair.fence_mut().reading.replace((started_ms, writers));
+    if before.is_none_or(|(_, before)| before.remote != writers.remote) {
+        pair.fence_mut().unchanged_since_ms = started_ms;
+    }
+    if writers.remote != pair.durable.old_site.writes {
+        let after_wall_ms = pair.now.wall_ms.saturating_sub(signed(pair.now.boot_ms.saturating_sub(before_ms)));
+        pair.journal(Record::OldSiteRead { pair: pair.name(), writes: writers.remote, after_wall_ms });
+    }
+}
+
+/// The newest reading of which sites accept writes, if it began at or after `since_ms`.
+fn writers(pair: &Facts<'_>, since_ms: u64) -> Option<Writers> {
+    pair.watch.fence.reading.filter(|(at_ms, _)| *at_ms >= since_ms).map(|(_, writers)| writers)
+}
+
+/// Whether the remote Nexus is steadily down. A flapping Nexus counts as a single return.
+fn is_silent(pair: &Facts<'_>) -> bool {
+    let mut service = pair.watch.seen.remote(pair.rules, Domain::Service);
+    service.all(|(_, signal)| signal.state.is_down() && !signal.is_flapping(&pair.rules.flap, pair.now))
+}
+
+/// An image that is primary at both sites, by a reading that began long enough after the local one was promoted.
+fn two_primaries(watch: &WatchState, since_ms: u64) -> Option<String> {
+    let (_, facts) = watch.seen.mirror.as_ref().filter(|(at_ms, _)| *at_ms > since_ms + STALE_STATUS_MS)?;
+    let both = facts.images.iter().find(|image| image.primary && image.peer_primary)?;
+    Some(both.image.to_string())
+}
+
+fn note_two_primaries(pair: &mut Effects<'_>, both: bool) {
+    let Some((at_ms, _)) = pair.watch.seen.mirror else { return };
+    let returned = &mut pair.alarms_mut().returned;
+    if both {
+        returned.both_ms = Some(at_ms);
+    } else if returned.both_ms.is_some_and(|last| at_ms > last + STALE_STATUS_MS) {
+        returned.both_ms = None;
     }
 }
 

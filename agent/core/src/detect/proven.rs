@@ -1,14 +1,14 @@
 //! Which recovery point is proven, and when it is preferred to the newest (X5).
 //!
-//! Start reading at [`PairContext::preference`].
+//! Start reading at [`Facts::preference`].
 
-use super::context::PairContext;
+use super::facts::Facts;
 use crate::model::{Comparison, ImageName, Mode, Preference, RecoveryPoint, millis};
 
 /// A proven point is preferred to a newer one that is not compared yet, if it costs no more than so many periods.
 const MAX_PERIODS_OLDER: u32 = 3;
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// The images whose copy is known to lack data. Switching the comparison off does not clear that.
     pub fn differing_images(&self) -> impl Iterator<Item = &ImageName> {
         self.rules.images.iter().filter(|image| self.durable.differs(image))
@@ -34,7 +34,7 @@ impl PairContext<'_> {
 
     /// The recovery points that the comparison needs, and the proven one.
     pub fn compared_points(&self) -> impl Iterator<Item = RecoveryPoint> + use<> {
-        let last = self.comparison_of_points().and_then(|one| one.point).filter(|point| self.is_kept(*point));
+        let last = self.comparison_of_points().and_then(|one| one.point).filter(|point| is_kept(self, *point));
         [last, self.proven_point(), self.watch.comparing.point].into_iter().flatten()
     }
 
@@ -48,17 +48,17 @@ impl PairContext<'_> {
 
     pub(super) fn proven_point(&self) -> Option<RecoveryPoint> {
         let exists = |point: &RecoveryPoint| self.listed_points().is_empty() || self.listed_points().contains(point);
-        self.comparison_of_points()?.proven.filter(|point| self.is_kept(*point) && exists(point))
-    }
-
-    /// A snapshot uses more space at the active site each day, so the comparison keeps none for longer than a pass may take.
-    fn is_kept(&self, point: RecoveryPoint) -> bool {
-        let ages = self.rules.plan.compare.zip(self.durable.point);
-        ages.is_some_and(|(policy, newest)| newest.taken_ms.abs_diff(point.taken_ms) <= millis(policy.within))
+        self.comparison_of_points()?.proven.filter(|point| is_kept(self, *point) && exists(point))
     }
 
     /// A pair with recovery points has one image.
     pub(super) fn comparison_of_points(&self) -> Option<&Comparison> {
         self.durable.comparisons.get(self.rules.images.first()?).filter(|_| self.rules.plan.clone.is_some())
     }
+}
+
+/// A snapshot uses more space at the active site each day, so the comparison keeps none for longer than a pass may take.
+fn is_kept(pair: &Facts<'_>, point: RecoveryPoint) -> bool {
+    let ages = pair.rules.plan.compare.zip(pair.durable.point);
+    ages.is_some_and(|(policy, newest)| newest.taken_ms.abs_diff(point.taken_ms) <= millis(policy.within))
 }

@@ -1,16 +1,17 @@
 //! Tracks recovery points, and chooses how this site would take over: on a clone, or by a promotion.
 //!
-//! Start reading at [`PairContext::run_kind`].
+//! Start reading at [`Facts::run_kind`].
 
 use std::time::Duration;
 
-use super::context::PairContext;
+use super::effects::Effects;
+use super::facts::Facts;
 use crate::model::{
     ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Role, Run, RunKind, Step, VolumeState,
     consistency_point, millis, note, signed,
 };
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// The note [`note::WRITTEN_UNTIL`] for a run that clones `cloned` or a newer recovery point.
     pub(crate) fn written_until(&self, cloned: RecoveryPoint) -> Option<(String, String)> {
         let healthy = self.watch.points.taken_while_up.iter().rfind(|point| **point <= cloned)?;
@@ -31,22 +32,15 @@ impl PairContext<'_> {
     }
 
     pub(super) fn can_clone(&self) -> bool {
-        self.has_point_to_clone() && !self.has_clone_failed()
+        self.has_point_to_clone() && !has_clone_failed(self)
     }
 
     pub(crate) fn has_point_to_clone(&self) -> bool {
         let is_needed = self.rules.plan.holds_hourly
-            && (self.chosen_point().is_some() || self.missing_copy().is_some() || self.stays_half_demoted());
+            && (self.chosen_point().is_some() || self.missing_copy().is_some() || stays_half_demoted(self));
         (self.rules.plan.clone.is_some() || is_needed)
             && self.durable.point.is_some()
             && !self.durable.history.is_clone_refused
-    }
-
-    /// Whether only a part of a demotion was copied, and the site or the volume that has the rest is lost (X5).
-    fn stays_half_demoted(&self) -> bool {
-        let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
-        images.any(|image| image.half_demoted)
-            && (self.watch.hold.is_some() || self.durable.volumes.remote == VolumeState::Absent)
     }
 
     /// Whether the mirrored image has the mark of an overwrite, so that its copy may be a mixture.
@@ -56,7 +50,7 @@ impl PairContext<'_> {
 
     /// The takeover that has failed in this outage, if an older recovery point would not help.
     pub(crate) fn failed_takeover(&self) -> Option<&Run> {
-        self.tried(RunKind::Takeover).filter(|_| self.has_clone_failed())
+        self.tried(RunKind::Takeover).filter(|_| has_clone_failed(self))
     }
 
     /// Whether the mirrored image is much newer than the recovery point. A promotion is slower and harder to undo, so
@@ -96,17 +90,6 @@ impl PairContext<'_> {
         self.watch.seen.mirror.as_ref().map(|(_, facts)| point(facts)).unwrap_or_default()
     }
 
-    /// Whether a clone has failed during this outage, and an older recovery point would not help.
-    fn has_clone_failed(&self) -> bool {
-        // Once an operator has accepted the difference, a newer point is worth a try.
-        let is_outdated = |run: &Run| run.avoids_damage() && self.differing_images().next().is_none();
-        // A proven point that was abandoned when it was ready says nothing against a clone: a promotion would use the copy that differs.
-        let has_worked = |run: &Run| run.is_preparing() && run.avoids_damage() && run.ready_at().is_some();
-        let is_superseded = |run: &Run| self.watch.history.superseded.as_ref() == Some(&run.id);
-        self.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !has_worked(run) && !is_superseded(run))
-            && self.damaged_point().is_none_or(|damaged| self.listed_points().first() == Some(&damaged))
-    }
-
     /// The last run, if it has this kind, belongs to this outage, and has ended without success.
     pub(crate) fn tried(&self, kind: RunKind) -> Option<&Run> {
         let since = self.watch.hold?.since.wall_ms;
@@ -129,56 +112,73 @@ impl PairContext<'_> {
         let point = |point| self.rules.images.iter().map(move |image| ImagePoint::cloned(image.clone(), point));
         self.point_to_clone().into_iter().flat_map(point).collect()
     }
+}
 
-    /// Records a new recovery point once every volume has it. The order of the snapshots decides which one is the
-    /// newest, not their times, because a clock may have been set back.
-    pub(super) fn learn_point(&mut self, facts: &MirrorFacts) {
-        // After a resync, only the history knows which of the held points may lack data.
-        let is_sound = |point: &RecoveryPoint| !self.durable.history.differing.contains(point);
-        let newest = |image: &ImageFacts| match image.points == image.held_only {
-            true => image.held_only.iter().copied().rfind(is_sound).or(image.recovery),
-            false => image.recovery,
-        };
-        let Some(newest) = facts.images.iter().map(newest).min() else { return };
-        let is_cloned = self.durable.open_run().is_some_and(|run| run.was_begun(Step::Clone));
-        match newest {
-            Some(point) => self.know_point(point),
-            None if self.durable.point.is_some() && !is_cloned => {
-                self.journal(Record::PointsLost { pair: self.name() })
-            }
-            None => {}
-        }
+/// Whether only a part of a demotion was copied, and the site or the volume that has the rest is lost (X5).
+fn stays_half_demoted(pair: &Facts<'_>) -> bool {
+    let mut images = pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+    images.any(|image| image.half_demoted)
+        && (pair.watch.hold.is_some() || pair.durable.volumes.remote == VolumeState::Absent)
+}
+
+/// Whether a clone has failed during this outage, and an older recovery point would not help.
+fn has_clone_failed(pair: &Facts<'_>) -> bool {
+    // Once an operator has accepted the difference, a newer point is worth a try.
+    let is_outdated = |run: &Run| run.avoids_damage() && pair.differing_images().next().is_none();
+    // A proven point that was abandoned when it was ready says nothing against a clone: a promotion would use the copy that differs.
+    let has_worked = |run: &Run| run.is_preparing() && run.avoids_damage() && run.ready_at().is_some();
+    let is_superseded = |run: &Run| pair.watch.history.superseded.as_ref() == Some(&run.id);
+    pair.tried(RunKind::Takeover).is_some_and(|run| !is_outdated(run) && !has_worked(run) && !is_superseded(run))
+        && pair.damaged_point().is_none_or(|damaged| pair.listed_points().first() == Some(&damaged))
+}
+
+/// Records a new recovery point once every volume has it. The order of the snapshots decides which one is the
+/// newest, not their times, because a clock may have been set back.
+pub(super) fn learn_point(pair: &mut Effects<'_>, facts: &MirrorFacts) {
+    // After a resync, only the history knows which of the held points may lack data.
+    let is_sound = |point: &RecoveryPoint| !pair.durable.history.differing.contains(point);
+    let newest = |image: &ImageFacts| match image.points == image.held_only {
+        true => image.held_only.iter().copied().rfind(is_sound).or(image.recovery),
+        false => image.recovery,
+    };
+    let Some(newest) = facts.images.iter().map(newest).min() else { return };
+    let is_cloned = pair.durable.open_run().is_some_and(|run| run.was_begun(Step::Clone));
+    match newest {
+        Some(point) => know_point(pair, point),
+        None if pair.durable.point.is_some() && !is_cloned => pair.journal(Record::PointsLost { pair: pair.name() }),
+        None => {}
     }
+}
 
-    /// Records a point that was cloned before any probe had seen it.
-    pub(crate) fn learn_cloned(&mut self, points: &[ImagePoint]) {
-        let is_older = |run: &Run| run.noted(Step::Clone, &note::OLDER_THAN).is_some() || run.named_point().is_some();
-        if self.durable.open_run().is_some_and(is_older) {
-            return;
-        }
-        let taken_ms = points.iter().filter_map(|point| point.source_time_ms).min();
-        let preferred = self.durable.open_run().and_then(Run::preference).map(|preference| preference.proven);
-        if let Some(point) =
-            taken_ms.map(|taken_ms| RecoveryPoint { taken_ms }).filter(|point| Some(*point) != preferred)
-        {
-            self.know_point(point);
-        }
+/// Records a point that was cloned before any probe had seen it.
+pub(crate) fn learn_cloned(pair: &mut Effects<'_>, points: &[ImagePoint]) {
+    let is_older = |run: &Run| run.noted(Step::Clone, &note::OLDER_THAN).is_some() || run.named_point().is_some();
+    if pair.durable.open_run().is_some_and(is_older) {
+        return;
     }
+    let taken_ms = points.iter().filter_map(|point| point.source_time_ms).min();
+    let preferred = pair.durable.open_run().and_then(Run::preference).map(|preference| preference.proven);
+    if let Some(point) = taken_ms.map(|taken_ms| RecoveryPoint { taken_ms }).filter(|point| Some(*point) != preferred) {
+        know_point(pair, point);
+    }
+}
 
-    fn know_point(&mut self, point: RecoveryPoint) {
-        if self.durable.point == Some(point) {
-            return;
+fn know_point(pair: &mut Effects<'_>, point: RecoveryPoint) {
+    if pair.durable.point == Some(point) {
+        return;
+    }
+    if pair.rules.plan.takes_points() {
+        let (plan, now, stands_by) = (&pair.rules.plan, pair.now, pair.durable.role == Role::AtRemote);
+        let points = pair.points_mut();
+        // Only this daemon's own points show its pace.
+        points.arrived.retain(|(before, _)| *before < point && stands_by);
+        points.arrived.drain(..points.arrived.len().saturating_sub(2));
+        let is_paced = points.requested_ms.is_some() && plan.clone.is_some();
+        points.arrived.extend(is_paced.then_some((point, now.wall_ms)));
+        // It is not safe from a deletion until the next request has held it.
+        if plan.holds_hourly && !points.under_way {
+            points.requested_ms = None;
         }
-        if self.rules.plan.takes_points() {
-            let arrived = &mut self.watch.points.arrived;
-            // Only this daemon's own points show its pace.
-            arrived.retain(|(before, _)| *before < point && self.durable.role == Role::AtRemote);
-            arrived.drain(..arrived.len().saturating_sub(2));
-            let is_paced = self.watch.points.requested_ms.is_some() && self.rules.plan.clone.is_some();
-            self.watch.points.arrived.extend(is_paced.then_some((point, self.now.wall_ms)));
-            // It is not safe from a deletion until the next request has held it.
-            self.watch.points.requested_ms.take_if(|_| self.rules.plan.holds_hourly && !self.watch.points.under_way);
-            self.journal(Record::PointArrived { pair: self.name(), point });
-        }
+        pair.journal(Record::PointArrived { pair: pair.name(), point });
     }
 }

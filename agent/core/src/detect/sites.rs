@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::context::PairContext;
+use super::effects::Effects;
+use super::facts::Facts;
 use super::quorum::DomainState;
 use crate::model::{
     Domain, ImageName, ImageRole, Reading, Role, RunId, Site, SiteReading, SitesReading, TargetReading, VolumeState,
@@ -14,7 +15,7 @@ const READING_VALID: Duration = Duration::from_secs(90);
 /// One reading may straddle the moment at which a move hands over.
 const TWO_WRITERS_AFTER: u32 = 2;
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// The newest reading, if it is recent and began after the last change of the role.
     pub fn sites(&self) -> Option<&SitesReading> {
         let (at_ms, sites) = self.watch.sites.newest.as_ref()?;
@@ -129,11 +130,6 @@ impl PairContext<'_> {
         (!is_removable && !is_removed).then_some(run)
     }
 
-    /// Takes it as read that both sites take writes, until the next reading.
-    pub fn know_two_writers(&mut self) {
-        self.watch.sites.with_two_writers = TWO_WRITERS_AFTER;
-    }
-
     /// The volume of the active site, if this site stands by and its copy is not of that volume's data.
     pub fn unprotected_volume(&self) -> Option<&VolumeState> {
         Some(&self.durable.volumes.remote)
@@ -198,4 +194,9 @@ impl PairContext<'_> {
     pub fn declare_command(&self, site: Site) -> String {
         format!("understudy declare {} {}", self.rules.name, self.rules.sites.argument(site))
     }
+}
+
+/// Takes it as read that both sites take writes, until the next reading.
+pub(crate) fn know_two_writers(pair: &mut Effects<'_>) {
+    pair.site_readings_mut().with_two_writers = TWO_WRITERS_AFTER;
 }

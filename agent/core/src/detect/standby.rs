@@ -1,10 +1,10 @@
 //! The gates for any write: mode, pause, readiness of the standby site, and lease. They are evaluated before a run and
 //! again during it.
 
-use super::context::PairContext;
+use super::facts::Facts;
 use crate::model::{Gate, GateAnswer, Mode, Site, millis};
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// - `automatic`: whether the run has no operator's approval.
     pub fn mode_gate<T: GateAnswer>(&self, automatic: bool) -> T {
         let mode = self.rules.mode;

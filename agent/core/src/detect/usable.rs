@@ -1,13 +1,14 @@
 //! Decides whether users can use the service. The result opens alerts and never starts a failover, so an inconclusive
 //! reading counts as a failure unless the fault is on our side (L4).
 //!
-//! Start reading at [`PairContext::follow_users`].
+//! Start reading at [`follow_users`].
 
-use super::context::PairContext;
+use super::effects::Effects;
+use super::facts::Facts;
 use super::failure_history::FailureHistory;
 use crate::model::{Domain, FailedCheck, Phase, Purpose, Role, Run, Site, Step};
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// Whether each image is mirrored, and primary only at this site.
     pub fn is_sole_primary(&self) -> bool {
         let mut images = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images).peekable();
@@ -41,17 +42,6 @@ impl PairContext<'_> {
         }
     }
 
-    /// Resets the counts when traffic is routed to another site. Failures of a site while it was the standby are
-    /// irrelevant.
-    pub fn follow_users(&mut self) {
-        let serving = Some(self.serving_site());
-        let inputs = &mut self.watch.inputs;
-        if std::mem::replace(&mut inputs.serving, serving) != serving {
-            inputs.probes.clear();
-        }
-        inputs.probes.resize_with(self.rules.probes.len(), FailureHistory::default);
-    }
-
     /// The probes of `site` that can vote on a domain that is `wanted`.
     pub fn failure_histories(
         &self,
@@ -80,4 +70,16 @@ impl PairContext<'_> {
         let checks = self.watch.broken.iter().filter(|check| counts(check)).map(|check| check.text.clone());
         self.standby_fault().into_iter().chain(checks).collect()
     }
+}
+
+/// Resets the counts when traffic is routed to another site. Failures of a site while it was the standby are
+/// irrelevant.
+pub(crate) fn follow_users(pair: &mut Effects<'_>) {
+    let probes = pair.rules.probes.len();
+    let serving = Some(pair.serving_site());
+    let inputs = pair.alert_inputs_mut();
+    if std::mem::replace(&mut inputs.serving, serving) != serving {
+        inputs.probes.clear();
+    }
+    inputs.probes.resize_with(probes, FailureHistory::default);
 }

@@ -1,8 +1,12 @@
 //! Derives the verdict from the signals and the hold-down, and reports its changes.
 
-use super::context::PairContext;
+use super::effects::Effects;
+use super::facts::Facts;
+use super::hold_down::advance_hold;
+use super::old_site::watch_for_return;
 use super::quorum::{Assessment, DomainState};
-use crate::model::{Domain, Notice, PageKind, Record, Site, Verdict};
+use crate::detect::conclusions::storage::ceph_down;
+use crate::model::{Domain, DurablePair, Notice, PageKind, Record, Site, Verdict};
 
 /// What an evaluation of the signals has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -13,96 +17,94 @@ pub(crate) struct Changes {
     pub round: bool,
 }
 
-impl PairContext<'_> {
-    /// Brings hold-down and verdict up to date with the signals.
-    pub fn evaluate(&mut self) -> Changes {
-        let active = self.durable.role.active_site();
-        let seen = self.watch.seen.assess(self.rules, active, self.now);
-        let round = self.advance_hold(&seen);
-        self.forget_what_is_over(&seen);
-        let verdict = if self.self_check_fails() {
-            Verdict::Blind
-        } else if active == Site::Local {
-            verdict_here(&seen, self.is_read_down(active))
-        } else {
-            match verdict_there(&seen, self.hold_is_complete(&seen), || self.ceph_down().holds()) {
-                Verdict::ServiceDown if self.is_back_by_plan() && !self.is_read_down(active) => Verdict::Suspect,
-                Verdict::ServiceDown | Verdict::StorageDown if self.awaits_hold_down() => Verdict::Suspect,
-                verdict => verdict,
-            }
-        };
-        if verdict == Verdict::Up {
-            self.watch.deferred_until = None;
+/// Brings hold-down and verdict up to date with the signals.
+pub(crate) fn evaluate_verdict(pair: &mut Effects<'_>) -> Changes {
+    let active = pair.durable.role.active_site();
+    let seen = pair.watch.seen.assess(pair.rules, active, pair.now);
+    let round = advance_hold(pair, &seen);
+    forget_what_is_over(pair, &seen);
+    let verdict = if pair.self_check_fails() {
+        Verdict::Blind
+    } else if active == Site::Local {
+        verdict_here(&seen, is_read_down(pair, active))
+    } else {
+        match verdict_there(&seen, pair.hold_is_complete(&seen), || ceph_down(pair).holds()) {
+            Verdict::ServiceDown if is_back_by_plan(pair.durable) && !is_read_down(pair, active) => Verdict::Suspect,
+            Verdict::ServiceDown | Verdict::StorageDown if awaits_hold_down(pair) => Verdict::Suspect,
+            verdict => verdict,
         }
-        if verdict == Verdict::Up && !self.durable.seen_alive {
-            self.journal(Record::SeenAlive { pair: self.name() });
-        }
-        let changed = verdict != self.watch.verdict;
-        if changed {
-            self.change_verdict(verdict, &seen);
-        }
-        self.watch_for_return();
-        Changes { verdict: changed, round }
+    };
+    if verdict == Verdict::Up {
+        pair.watch_mut().deferred_until = None;
     }
+    if verdict == Verdict::Up && !pair.durable.seen_alive {
+        pair.journal(Record::SeenAlive { pair: pair.name() });
+    }
+    let changed = verdict != pair.watch.verdict;
+    if changed {
+        change_verdict(pair, verdict, &seen);
+    }
+    watch_for_return(pair);
+    Changes { verdict: changed, round }
+}
 
-    /// Whether a watched service has no probe yet that was Down for `hold_down`. Alerts, also those of Prometheus, follow the verdict.
-    fn awaits_hold_down(&self) -> bool {
-        let mut down = self.watch.seen.voters(self.rules, Site::Remote).filter(|(_, signal)| signal.state.is_down());
-        self.is_only_watched() && down.all(|(_, signal)| self.now.since(signal.since.boot_ms) < self.rules.hold_down)
-    }
+/// Whether a watched service has no probe yet that was Down for `hold_down`. Alerts, also those of Prometheus, follow the verdict.
+fn awaits_hold_down(pair: &Facts<'_>) -> bool {
+    let mut down = pair.watch.seen.voters(pair.rules, Site::Remote).filter(|(_, signal)| signal.state.is_down());
+    pair.is_only_watched() && down.all(|(_, signal)| pair.now.since(signal.since.boot_ms) < pair.rules.hold_down)
+}
 
-    /// Whether the last run left the service at the active site, after that run or the previous one had stopped Nexus
-    /// there.
-    fn is_back_by_plan(&self) -> bool {
-        self.durable.run.as_ref().is_some_and(|run| run.plan().planned && (run.has_ended() || run.kind.is_return()))
-    }
+/// Whether the last run left the service at the active site, after that run or the previous one had stopped Nexus
+/// there.
+fn is_back_by_plan(durable: &DurablePair) -> bool {
+    durable.run.as_ref().is_some_and(|run| run.plan().planned && (run.has_ended() || run.kind.is_return()))
+}
 
-    /// Whether the service was read Down since `site` became active. Its Nexus has just started then, so earlier
-    /// readings do not count.
-    fn is_read_down(&self, site: Site) -> bool {
-        let voters = self.watch.seen.voters(self.rules, site);
-        let mut service = voters.filter(|(probe, _)| probe.domain == Domain::Service);
-        service.any(|(_, s)| s.state.is_down() && s.last.is_down() && s.read_since(self.watch.role_since_ms))
-    }
+/// Whether the service was read Down since `site` became active. Its Nexus has just started then, so earlier
+/// readings do not count.
+fn is_read_down(pair: &Facts<'_>, site: Site) -> bool {
+    let voters = pair.watch.seen.voters(pair.rules, site);
+    let mut service = voters.filter(|(probe, _)| probe.domain == Domain::Service);
+    service.any(|(_, s)| s.state.is_down() && s.last.is_down() && s.read_since(pair.watch.role_since_ms))
+}
 
-    fn change_verdict(&mut self, to: Verdict, seen: &Assessment) {
-        let from = std::mem::replace(&mut self.watch.verdict, to);
-        self.watch.verdict_since = self.now;
-        let cause = self.cause(to, seen);
-        self.journal(Record::Verdict { pair: self.name(), from, to, cause: cause.clone() });
-        if !self.is_only_watched() {
-            self.notify(Notice::VerdictChanged { from, to, cause });
-        }
-        if to == Verdict::Up {
-            self.watch.alarms.forget();
-        }
+fn change_verdict(pair: &mut Effects<'_>, to: Verdict, seen: &Assessment) {
+    let from = std::mem::replace(&mut pair.watch_mut().verdict, to);
+    pair.watch_mut().verdict_since = pair.now;
+    let cause = outage_cause(pair, to, seen);
+    pair.journal(Record::Verdict { pair: pair.name(), from, to, cause: cause.clone() });
+    if !pair.is_only_watched() {
+        pair.notify(Notice::VerdictChanged { from, to, cause });
     }
+    if to == Verdict::Up {
+        pair.alarms_mut().forget();
+    }
+}
 
-    fn cause(&self, to: Verdict, seen: &Assessment) -> String {
-        if to == Verdict::Blind {
-            return self.self_check_failure().unwrap_or_default();
-        }
-        if to == Verdict::SiteDown {
-            return "quorum Down, no sign of life, hold-down complete".into();
-        }
-        if seen.flapping {
-            return "a signal is flapping".into();
-        }
-        let voters = self.watch.seen.voters(self.rules, self.durable.role.active_site());
-        let bad = voters.filter(|(_, signal)| !signal.state.is_up());
-        let named: Vec<String> = bad.map(|(probe, signal)| format!("{} is {}", probe.name, signal.state)).collect();
-        if named.is_empty() { "every probe is Up".into() } else { named.join(", ") }
+fn outage_cause(pair: &Facts<'_>, to: Verdict, seen: &Assessment) -> String {
+    if to == Verdict::Blind {
+        return pair.self_check_failure().unwrap_or_default();
     }
+    if to == Verdict::SiteDown {
+        return "quorum Down, no sign of life, hold-down complete".into();
+    }
+    if seen.flapping {
+        return "a signal is flapping".into();
+    }
+    let voters = pair.watch.seen.voters(pair.rules, pair.durable.role.active_site());
+    let bad = voters.filter(|(_, signal)| !signal.state.is_up());
+    let named: Vec<String> = bad.map(|(probe, signal)| format!("{} is {}", probe.name, signal.state)).collect();
+    if named.is_empty() { "every probe is Up".into() } else { named.join(", ") }
+}
 
-    /// A domain that has recovered is reported again if it fails again, even if the verdict was never Up in between.
-    fn forget_what_is_over(&mut self, seen: &Assessment) {
-        let is_up = |domain: Domain| seen.domains[domain as usize] == DomainState::Up;
-        self.watch.alarms.forget_pages(|kind| match kind {
-            PageKind::ServiceDown | PageKind::StandbyDown => is_up(Domain::Service),
-            PageKind::StorageDown => is_up(Domain::Storage),
-            _ => false,
-        });
-    }
+/// A domain that has recovered is reported again if it fails again, even if the verdict was never Up in between.
+fn forget_what_is_over(pair: &mut Effects<'_>, seen: &Assessment) {
+    let is_up = |domain: Domain| seen.domains[domain as usize] == DomainState::Up;
+    pair.alarms_mut().forget_pages(|kind| match kind {
+        PageKind::ServiceDown | PageKind::StandbyDown => is_up(Domain::Service),
+        PageKind::StorageDown => is_up(Domain::Storage),
+        _ => false,
+    });
 }
 
 /// The verdict on the remote site while it is the active one. `complete` = the hold-down is over and nothing vetoes.

@@ -1,11 +1,11 @@
 //! Why a failover leaves its usual way, and when no way is left to offer (L6).
 //!
-//! Start reading at [`PairContext::why_no_promotion`].
+//! Start reading at [`Facts::why_no_promotion`].
 
-use super::context::PairContext;
+use super::facts::Facts;
 use crate::model::{Doubt, Phase, RecoveryPoint, RunKind, Site, Step, note};
 
-impl PairContext<'_> {
+impl Facts<'_> {
     /// Why the promotion is not offered, where it is the only way that is left. Only a forced failover then promotes.
     pub fn why_no_promotion(&self) -> Option<String> {
         if !self.run_kind().is_failover() || self.durable.moving_run().is_some() {
@@ -35,7 +35,7 @@ impl PairContext<'_> {
             }
             _ => return None,
         };
-        Some(self.why_no_clone().map_or(why.clone(), |no_clone| format!("{no_clone}; {why}")))
+        Some(why_no_clone(self).map_or(why.clone(), |no_clone| format!("{no_clone}; {why}")))
     }
 
     /// The recovery point to try once more, after an operator has fixed what its clone failed for.
@@ -47,7 +47,7 @@ impl PairContext<'_> {
     /// Why a failover does not use a clone of the newest recovery point, although the settings ask for that.
     pub fn why_this_way(&self) -> Option<String> {
         if self.run_kind().is_failover() {
-            return self.why_no_clone();
+            return why_no_clone(self);
         }
         match self.durable.open_run() {
             Some(run) => run.noted(Step::Clone, &note::GIVEN_UP),
@@ -66,20 +66,20 @@ impl PairContext<'_> {
         let prepared = self.durable.open_run().filter(|run| run.is_preparing() && run.phase == Phase::Forward);
         prepared.map_or(&[], |run| &run.doubts)
     }
+}
 
-    fn why_no_clone(&self) -> Option<String> {
-        self.rules.plan.clone.as_ref()?;
-        let here = self.site(Site::Local);
-        if self.durable.history.is_clone_refused {
-            return Some(format!("no second Nexus may be started at {here}"));
-        }
-        if self.durable.point.is_none() {
-            return Some(format!("{here} has no recovery point"));
-        }
-        let run = self.failed_takeover()?;
-        Some(match run.failure() {
-            Some((step, message)) => format!("the takeover on a clone has failed at {step}: {message}"),
-            None => format!("the takeover on a clone in run {} was cancelled", run.id),
-        })
+fn why_no_clone(pair: &Facts<'_>) -> Option<String> {
+    pair.rules.plan.clone.as_ref()?;
+    let here = pair.site(Site::Local);
+    if pair.durable.history.is_clone_refused {
+        return Some(format!("no second Nexus may be started at {here}"));
     }
+    if pair.durable.point.is_none() {
+        return Some(format!("{here} has no recovery point"));
+    }
+    let run = pair.failed_takeover()?;
+    Some(match run.failure() {
+        Some((step, message)) => format!("the takeover on a clone has failed at {step}: {message}"),
+        None => format!("the takeover on a clone in run {} was cancelled", run.id),
+    })
 }

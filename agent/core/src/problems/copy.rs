@@ -2,13 +2,15 @@
 
 use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
 use crate::advise::{IF_DEMOTED, repair_link};
-use crate::detect::PairContext;
+use crate::decide::situation::demotion;
+use crate::detect::Facts;
+use crate::detect::conclusions::storage::{ceph_down, storage_link_down};
 use crate::model::{Comparison, Concern, Demotion, Domain, LossBound, Mode, Problem, Site, millis};
 
 /// How a failover would miss `rpo_max`. `status` shows it at once.
 ///
 /// - `loss`: none if it was not recorded.
-pub(crate) fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Option<Concern> {
+pub(crate) fn missed_rpo(pair: &Facts<'_>, loss: Option<LossBound>) -> Option<Concern> {
     let plan = &pair.rules.plan;
     let target_ms = millis(pair.rules.rpo_max);
     match loss.filter(|_| plan.purpose.is_failover()) {
@@ -25,7 +27,7 @@ pub(crate) fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Opt
     }
 }
 
-pub(super) fn missing(pair: &PairContext<'_>) -> Presence {
+pub(super) fn missing(pair: &Facts<'_>) -> Presence {
     let Some(copy) = pair.missing_copy().filter(|_| stands_by(pair)) else {
         return Presence::absent_if(pair.watch.seen.mirror.is_some() || !stands_by(pair) || !pair.rules.plan.mirrored);
     };
@@ -43,21 +45,21 @@ pub(super) fn missing(pair: &PairContext<'_>) -> Presence {
 }
 
 /// Like an outage, it is reported once the probes have failed for the hold-down.
-pub(super) fn link_down(pair: &PairContext<'_>) -> Presence {
+pub(super) fn link_down(pair: &Facts<'_>) -> Presence {
     let mut probes = pair.failure_histories(Site::Remote, |domain| domain == Domain::Storage);
     if !stands_by(pair) || probes.clone().all(|probe| probe.healthy) {
         return Presence::Absent;
     }
-    if !probes.any(|probe| probe.failing) || !pair.storage_link_down().holds() {
+    if !probes.any(|probe| probe.failing) || !storage_link_down(pair).holds() {
         // An outage of Ceph or of the site has its own alert.
-        return Presence::absent_if(pair.watch.hold.is_some() || pair.ceph_down().holds() && is_in_outage(pair));
+        return Presence::absent_if(pair.watch.hold.is_some() || ceph_down(pair).holds() && is_in_outage(pair));
     }
     let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
     let cause = format!("{here} cannot reach Ceph at {there}, which still works for Nexus");
     Description::new(Site::Remote, cause, "why").advising(repair_link((here, there))).into()
 }
 
-pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
+pub(super) fn too_old(pair: &Facts<'_>) -> Presence {
     if !stands_by(pair) || !pair.rules.plan.mirrored && !pair.rules.plan.aged {
         return Presence::Absent;
     }
@@ -74,8 +76,8 @@ pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
         Some(why) => (format!("The possible loss of a failover is unknown: {why}"), ""),
         None => (
             format!("A failover would lose more than the limit of {limit}: up to {bound}"),
-            match pair.demotion(Site::Remote) {
-                _ if pair.storage_link_down().holds() => "Repair the network between the two Ceph clusters",
+            match demotion(pair, Site::Remote) {
+                _ if storage_link_down(pair).holds() => "Repair the network between the two Ceph clusters",
                 Demotion::Read => "Promote the image at the active site: it is not primary, so nothing is copied",
                 Demotion::Suspected => IF_DEMOTED,
                 Demotion::No => {
@@ -88,7 +90,7 @@ pub(super) fn too_old(pair: &PairContext<'_>) -> Presence {
     if is_in_outage(pair) { Presence::Explained(found) } else { found.into() }
 }
 
-pub(super) fn failing_points(pair: &PairContext<'_>) -> Presence {
+pub(super) fn failing_points(pair: &Facts<'_>) -> Presence {
     let points = &pair.watch.points;
     if !stands_by(pair) || !pair.rules.plan.takes_points() || pair.rules.mode == Mode::Observe {
         return Presence::Absent;
@@ -104,7 +106,7 @@ pub(super) fn failing_points(pair: &PairContext<'_>) -> Presence {
     Description { since_wall_ms: Some(since.wall_ms), ..found }.into()
 }
 
-pub(super) fn differs(pair: &PairContext<'_>) -> Presence {
+pub(super) fn differs(pair: &Facts<'_>) -> Presence {
     let Some(image) = pair.differing_images().next().filter(|_| stands_by(pair)) else { return Presence::Absent };
     let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
     let amount = pair.durable.comparisons.get(image).map(Comparison::differing_amount).unwrap_or_default();
@@ -117,7 +119,7 @@ pub(super) fn differs(pair: &PairContext<'_>) -> Presence {
     Description::new(Site::Local, cause, "status").advising(advice).into()
 }
 
-pub(super) fn failing_comparison(pair: &PairContext<'_>) -> Presence {
+pub(super) fn failing_comparison(pair: &Facts<'_>) -> Presence {
     let is_compared = stands_by(pair) && pair.rules.mode != Mode::Observe;
     let Some(policy) = pair.rules.plan.compare.filter(|_| is_compared) else { return Presence::Absent };
     let state = &pair.watch.comparing;
@@ -140,7 +142,7 @@ pub(super) fn failing_comparison(pair: &PairContext<'_>) -> Presence {
 }
 
 /// A pool is short of room, for older points or for Nexus itself.
-pub(super) fn pool_space(pair: &PairContext<'_>) -> Presence {
+pub(super) fn pool_space(pair: &Facts<'_>) -> Presence {
     if pair.rules.mode == Mode::Observe {
         return Presence::Absent;
     }
@@ -157,7 +159,7 @@ pub(super) fn pool_space(pair: &PairContext<'_>) -> Presence {
     }
 }
 
-fn space_for_points(pair: &PairContext<'_>) -> Presence {
+fn space_for_points(pair: &Facts<'_>) -> Presence {
     if !stands_by(pair) || !pair.rules.plan.takes_points() {
         return Presence::Absent;
     }

@@ -16,7 +16,8 @@ use std::time::Duration;
 
 pub(crate) use self::copy::missed_rpo;
 use self::presence::{Presence, has_lasted};
-use crate::detect::PairContext;
+use crate::detect::usable::follow_users;
+use crate::detect::{Effects, Facts};
 use crate::model::{Problem, Role};
 use crate::run::RunState;
 
@@ -35,7 +36,7 @@ enum Reported {
     AlreadyPaged,
 }
 
-type Rule = (Problem, fn(&PairContext<'_>) -> Presence, Reported);
+type Rule = (Problem, fn(&Facts<'_>) -> Presence, Reported);
 
 const RULES: &[Rule] = &[
     (Problem::Approval, runs::approval, Reported::AlreadyPaged),
@@ -69,14 +70,15 @@ const RULES: &[Rule] = &[
 ];
 
 /// Called at the end of every event.
-pub(crate) fn review(pair: &mut PairContext<'_>, memory: &RunState) {
+pub(crate) fn review(pair: &mut Effects<'_>, memory: &RunState) {
     let now = pair.now;
-    pair.follow_users();
-    if pair.out.is_empty() && now.since(pair.watch.inputs.reviewed_ms) < REVIEW {
+    follow_users(pair);
+    if pair.sent().is_empty() && now.since(pair.watch.inputs.reviewed_ms) < REVIEW {
         return;
     }
-    let inputs = &mut pair.watch.inputs;
-    let is_seldom_due = now.since(inputs.copy_reviewed_ms) >= pair.policy.blind_page / 8;
+    let seldom = pair.policy.blind_page / 8;
+    let inputs = pair.alert_inputs_mut();
+    let is_seldom_due = now.since(inputs.copy_reviewed_ms) >= seldom;
     (inputs.reviewed_ms, inputs.is_wait_reported) = (now.boot_ms, memory.wait_was_reported());
     if is_seldom_due {
         inputs.copy_reviewed_ms = now.boot_ms;
@@ -101,20 +103,21 @@ pub(crate) fn review(pair: &mut PairContext<'_>, memory: &RunState) {
 }
 
 /// Runs the timer of `problem`. It is undecided until it has been present without a break for long enough.
-fn delayed(problem: Problem, mut presence: Presence, pair: &mut PairContext<'_>) -> Presence {
-    let timers = &mut pair.watch.inputs.timers;
+fn delayed(problem: Problem, mut presence: Presence, pair: &mut Effects<'_>) -> Presence {
+    let now = pair.now;
+    let timers = &mut pair.alert_inputs_mut().timers;
     let (Presence::Present(found) | Presence::Explained(found)) = &mut presence else {
         timers.remove(&problem);
         return presence;
     };
-    let since = *timers.entry(problem).or_insert(pair.now);
+    let since = *timers.entry(problem).or_insert(now);
     found.since_wall_ms = Some(since.wall_ms);
     if !found.is_urgent && !has_lasted(pair, since) || pair.self_check_fails() {
         return Presence::Undecided;
     }
     // What an outage has caused needs time to recover after it, too.
     if matches!(presence, Presence::Explained(_)) {
-        pair.watch.inputs.timers.remove(&problem);
+        pair.alert_inputs_mut().timers.remove(&problem);
     }
     presence
 }

@@ -1,7 +1,7 @@
 //! What a rule finds, and the conditions that several rules share.
 
 use crate::advise::Advice;
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{Alert, AlertKind, AlertSeverity, Now, ProbeFault, Problem, Role, Site};
 
 pub(super) enum Presence {
@@ -46,7 +46,7 @@ impl Description {
 
     /// With the state and the words of `advice`. A notice is read later, when a command that changes something may be wrong, so it
     /// leaves that to `status`.
-    pub fn following(self, pair: &PairContext<'_>, advice: Advice) -> Self {
+    pub fn following(self, pair: &Facts<'_>, advice: Advice) -> Self {
         let Advice { next, mut text, see, state, .. } = advice;
         let is_unnamed = next.command().is_some_and(|offer| !text.contains(&offer.command));
         if is_unnamed {
@@ -56,7 +56,7 @@ impl Description {
         Self { state, advice: text, command: see, ..self }
     }
 
-    pub fn alert(&self, pair: &PairContext<'_>, (kind, subject): (AlertKind, &str)) -> Alert {
+    pub fn alert(&self, pair: &Facts<'_>, (kind, subject): (AlertKind, &str)) -> Alert {
         let command = self.command.clone().unwrap_or_else(|| format!("understudy {} {}", self.verb, pair.rules.name));
         Alert {
             subject: subject.into(),
@@ -86,21 +86,21 @@ impl Presence {
     }
 
     /// For a cause that takes time to be detected again after a restart or a role change.
-    pub fn absent_once_settled(pair: &PairContext<'_>) -> Self {
+    pub fn absent_once_settled(pair: &Facts<'_>) -> Self {
         Self::absent_if(pair.now.since(pair.watch.role_since_ms) >= pair.policy.blind_page)
     }
 }
 
 /// Whether `page_after` has passed.
-pub(super) fn has_lasted(pair: &PairContext<'_>, since: Now) -> bool {
+pub(super) fn has_lasted(pair: &Facts<'_>, since: Now) -> bool {
     pair.now.since(since.boot_ms) >= pair.policy.blind_page
 }
 
-pub(super) fn stands_by(pair: &PairContext<'_>) -> bool {
+pub(super) fn stands_by(pair: &Facts<'_>) -> bool {
     !pair.is_only_watched() && pair.durable.role == Role::AtRemote
 }
 
 /// Whether an outage is reported or suspected. Its alert and approval request then list the obstacles to a failover.
-pub(super) fn is_in_outage(pair: &PairContext<'_>) -> bool {
+pub(super) fn is_in_outage(pair: &Facts<'_>) -> bool {
     pair.watch.hold.is_some() || pair.durable.alert(Problem::Outage).is_some()
 }

@@ -1,10 +1,10 @@
 //! The rules about what would keep an outage from being detected, or a failover from working (L3).
 
 use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{FailedCheck, GateState, Mode, ProbeFault, Problem, Purpose, Reading, Reason, Role, Site, Step};
 
-pub(super) fn self_check(pair: &PairContext<'_>) -> Presence {
+pub(super) fn self_check(pair: &Facts<'_>) -> Presence {
     match pair.self_check.failing_since().filter(|_| pair.id.at() == 0 && pair.distrusts_readings()) {
         None => Presence::Absent,
         Some(since) if !has_lasted(pair, since) => Presence::Undecided,
@@ -18,7 +18,7 @@ pub(super) fn self_check(pair: &PairContext<'_>) -> Presence {
     }
 }
 
-pub(super) fn inconclusive_probes(pair: &PairContext<'_>) -> Presence {
+pub(super) fn inconclusive_probes(pair: &Facts<'_>) -> Presence {
     let seen = &pair.watch.seen;
     if pair.durable.role == Role::AtLocal || seen.assess(pair.rules, Site::Remote, pair.now).may_reach_quorum {
         return Presence::Absent;
@@ -47,7 +47,7 @@ pub(super) fn inconclusive_probes(pair: &PairContext<'_>) -> Presence {
 }
 
 /// The active site is Down from here, and up for another source.
-pub(super) fn partition(pair: &PairContext<'_>) -> Presence {
+pub(super) fn partition(pair: &Facts<'_>) -> Presence {
     let seen = &pair.watch.seen;
     let is_down = || pair.durable.role != Role::AtLocal && seen.assess(pair.rules, Site::Remote, pair.now).quorum_down;
     let life = seen.life_source(pair.rules).filter(|(_, at)| pair.now.since(*at) < pair.rules.veto_within && is_down());
@@ -58,7 +58,7 @@ pub(super) fn partition(pair: &PairContext<'_>) -> Presence {
     Presence::Explained(Description::new(Site::Remote, cause, "why").advising(advice))
 }
 
-pub(super) fn preflight(pair: &PairContext<'_>) -> Presence {
+pub(super) fn preflight(pair: &Facts<'_>) -> Presence {
     let broken = &pair.watch.broken;
     if !stands_by(pair) || broken.is_empty() {
         return Presence::absent_if(!stands_by(pair) || pair.watch.inputs.preflight_done);
@@ -68,7 +68,7 @@ pub(super) fn preflight(pair: &PairContext<'_>) -> Presence {
     Description { state: names.join(", "), ..Description::new(Site::Local, cause, "preflight") }.into()
 }
 
-pub(super) fn degraded(pair: &PairContext<'_>) -> Presence {
+pub(super) fn degraded(pair: &Facts<'_>) -> Presence {
     let risks = &pair.watch.risks;
     if !stands_by(pair) || risks.is_empty() {
         return Presence::absent_if(!stands_by(pair) || pair.watch.inputs.preflight_done);
@@ -77,7 +77,7 @@ pub(super) fn degraded(pair: &PairContext<'_>) -> Presence {
     unless_in_outage(pair, Description::new(Site::Local, cause, "preflight"))
 }
 
-pub(super) fn not_automatic(pair: &PairContext<'_>) -> Presence {
+pub(super) fn not_automatic(pair: &Facts<'_>) -> Presence {
     let closed = if stands_by(pair) { pair.gates_against_auto() } else { Vec::new() };
     let Some(gate) = closed.first() else { return Presence::Absent };
     let cause = format!("The mode is auto, but the next failover would wait for an approval: {}", gate.value);
@@ -87,12 +87,12 @@ pub(super) fn not_automatic(pair: &PairContext<'_>) -> Presence {
     )
 }
 
-fn unless_in_outage(pair: &PairContext<'_>, found: Description) -> Presence {
+fn unless_in_outage(pair: &Facts<'_>, found: Description) -> Presence {
     if is_in_outage(pair) { Presence::Explained(found) } else { found.into() }
 }
 
 /// The standby of a switch runs all the time.
-pub(super) fn standby_down(pair: &PairContext<'_>) -> Presence {
+pub(super) fn standby_down(pair: &Facts<'_>) -> Presence {
     if pair.durable.role == Role::AtLocal || pair.rules.plan.purpose != Purpose::Route {
         return Presence::Absent;
     }
@@ -104,7 +104,7 @@ pub(super) fn standby_down(pair: &PairContext<'_>) -> Presence {
     Description { since_wall_ms: Some(since.wall_ms), faults: vec![fault], ..found }.into()
 }
 
-pub(super) fn closed_gate(pair: &PairContext<'_>) -> Presence {
+pub(super) fn closed_gate(pair: &Facts<'_>) -> Presence {
     if pair.durable.pause.is_some() && pair.durable.open_run().is_some_and(|run| run.was_begun(Step::ShutDown)) {
         let found = Description::new(Site::Local, "The restore waits until the pause ends", "resume");
         return found.advising("No recovery points are taken until it has ended").into();
@@ -120,7 +120,7 @@ pub(super) fn closed_gate(pair: &PairContext<'_>) -> Presence {
 }
 
 /// Each probe that has warned, or has an alert about that.
-pub(super) fn probe_warnings(pair: &PairContext<'_>) -> Vec<(String, Presence)> {
+pub(super) fn probe_warnings(pair: &Facts<'_>) -> Vec<(String, Presence)> {
     let is_removed = |name: &String| pair.rules.probes.iter().all(|probe| probe.name != *name);
     let open = pair.durable.alerts.iter().filter(|alert| alert.problem() == Problem::ProbeWarning);
     let removed = open.filter(|alert| is_removed(&alert.subject)).map(|alert| (&alert.subject, &None));

@@ -1,7 +1,7 @@
 //! Opens, updates and resolves an alert, pages webhooks, and holds both back during a silence. Start reading at [`conclude`].
 
 use super::presence::Presence;
-use crate::detect::PairContext;
+use crate::detect::{Effects, Facts};
 use crate::model::{Alert, AlertKind, INTERMITTENT, PageKind, Record, Site};
 
 const WEEK_MS: i64 = 7 * 24 * 3_600_000;
@@ -9,7 +9,7 @@ const WEEK_MS: i64 = 7 * 24 * 3_600_000;
 /// Brings the alert with this kind and subject up to date.
 ///
 /// - `pages`: whether webhooks are paged when it changes, and once after each start. A crash may have lost the last page.
-pub(super) fn conclude(pair: &mut PairContext<'_>, name: (AlertKind, &str), presence: Presence, pages: bool) {
+pub(super) fn conclude(pair: &mut Effects<'_>, name: (AlertKind, &str), presence: Presence, pages: bool) {
     let paged = pair.watch.inputs.paged.iter().position(|(kind, subject)| (*kind, subject.as_str()) == name);
     let (alert, has_changed) = match presence {
         Presence::Present(found) => {
@@ -19,18 +19,18 @@ pub(super) fn conclude(pair: &mut PairContext<'_>, name: (AlertKind, &str), pres
         Presence::Explained(found) => (found.alert(pair, name), false),
         Presence::Undecided => return,
         Presence::Absent => {
-            paged.map(|n| pair.watch.inputs.paged.remove(n));
+            paged.map(|n| pair.alert_inputs_mut().paged.remove(n));
             return resolve(pair, name);
         }
     };
     if pages && (has_changed || paged.is_none()) {
-        pair.watch.inputs.paged.extend(paged.is_none().then(|| (name.0, name.1.to_owned())));
+        pair.alert_inputs_mut().paged.extend(paged.is_none().then(|| (name.0, name.1.to_owned())));
         pair.page_without_new_alert(page_kind(pair, &alert), alert.full_text());
     }
 }
 
 /// Returns whether the alert was journaled: it is new, or has another state, or is a week older.
-fn update(pair: &mut PairContext<'_>, mut alert: Alert) -> bool {
+fn update(pair: &mut Effects<'_>, mut alert: Alert) -> bool {
     // Receivers treat the severity as part of an alert's identity.
     if open(pair, (alert.kind, &alert.subject)).is_some_and(|open| open.severity != alert.severity) {
         resolve(pair, (alert.kind, &alert.subject));
@@ -48,18 +48,18 @@ fn update(pair: &mut PairContext<'_>, mut alert: Alert) -> bool {
     true
 }
 
-fn open<'p>(pair: &'p PairContext<'_>, (kind, subject): (AlertKind, &str)) -> Option<&'p Alert> {
+fn open<'p>(pair: &'p Facts<'_>, (kind, subject): (AlertKind, &str)) -> Option<&'p Alert> {
     pair.durable.alerts.iter().find(|alert| alert.is_about(kind, subject))
 }
 
-fn resolve(pair: &mut PairContext<'_>, (kind, subject): (AlertKind, &str)) {
+fn resolve(pair: &mut Effects<'_>, (kind, subject): (AlertKind, &str)) {
     if open(pair, (kind, subject)).is_some() {
         pair.journal(Record::AlertResolved { pair: pair.name(), kind, subject: subject.to_owned() });
     }
 }
 
 /// The kind of the `page` event that reports `alert` to webhooks.
-pub(super) fn page_kind(pair: &PairContext<'_>, alert: &Alert) -> PageKind {
+pub(super) fn page_kind(pair: &Facts<'_>, alert: &Alert) -> PageKind {
     let is_whole_site_down = || {
         let seen = pair.watch.seen.assess(pair.rules, Site::Remote, pair.now);
         seen.quorum_down && !seen.flapping && alert.state != INTERMITTENT
@@ -71,7 +71,7 @@ pub(super) fn page_kind(pair: &PairContext<'_>, alert: &Alert) -> PageKind {
     }
 }
 
-fn is_silenced(pair: &PairContext<'_>, kind: AlertKind) -> bool {
+fn is_silenced(pair: &Facts<'_>, kind: AlertKind) -> bool {
     let mut others = (0..pair.policy.pairs.len()).filter_map(pair.others);
     kind.can_be_silenced()
         && pair.durable.silence.is_some()
@@ -79,7 +79,7 @@ fn is_silenced(pair: &PairContext<'_>, kind: AlertKind) -> bool {
 }
 
 /// Ends an expired silence, and sends the alerts that began during it and are still open.
-pub(super) fn end_silence(pair: &mut PairContext<'_>) {
+pub(super) fn end_silence(pair: &mut Effects<'_>) {
     let until = pair.durable.silence.as_ref().and_then(|silence| silence.until_wall_ms);
     if until.is_some_and(|until| until <= pair.now.wall_ms) {
         pair.journal(Record::SilenceEnded { pair: pair.name(), by: None });

@@ -1,19 +1,19 @@
 //! The rules about approval requests, runs and drills.
 
 use super::presence::{Description, Presence, is_in_outage, stands_by};
-use crate::detect::PairContext;
+use crate::detect::{Effects, Facts};
 use crate::model::{AlertKind, Ending, PageKind, Phase, Problem, Role, Site, StepStatus};
 
 /// For how long the alert about a one-time event stays open, unless the service moves before.
 const ATTENTION_MS: u64 = 3_600_000;
 
-pub(super) fn approval(pair: &PairContext<'_>) -> Presence {
+pub(super) fn approval(pair: &Facts<'_>) -> Presence {
     let Some(request) = &pair.durable.request else { return Presence::Absent };
     let cause = format!("Approval request {} waits for an answer", request.id);
     Description { state: request.id.to_string(), ..Description::new(Site::Remote, cause, "status") }.into()
 }
 
-pub(super) fn stuck(pair: &PairContext<'_>) -> Presence {
+pub(super) fn stuck(pair: &Facts<'_>) -> Presence {
     let (Some(run), inputs) = (&pair.durable.run, &pair.watch.inputs) else { return Presence::Absent };
     let step = run.step_for_operator().or_else(|| run.stuck().next());
     let stuck = step.and_then(|step| run.entry(step)).and_then(|entry| match &entry.status {
@@ -42,7 +42,7 @@ pub(super) fn stuck(pair: &PairContext<'_>) -> Presence {
     Description { state, is_harmless, ..Description::new(Site::Local, paged.unwrap_or(&cause), "status") }.into()
 }
 
-pub(super) fn failed_drill(pair: &PairContext<'_>) -> Presence {
+pub(super) fn failed_drill(pair: &Facts<'_>) -> Presence {
     let is_drilled = stands_by(pair) && pair.rules.plan.drill_schedule().is_some();
     let Some(failure) = pair.durable.drills.failure.as_ref().filter(|_| is_drilled) else { return Presence::Absent };
     let cause = format!("Drill {} failed at {}", failure.run, failure.why);
@@ -51,7 +51,7 @@ pub(super) fn failed_drill(pair: &PairContext<'_>) -> Presence {
 }
 
 /// Ends the alerts about old events, and takes the pages about new ones.
-pub(super) fn one_time_events(pair: &mut PairContext<'_>) -> Vec<(Problem, Presence)> {
+pub(super) fn one_time_events(pair: &mut Effects<'_>) -> Vec<(Problem, Presence)> {
     // What happened before the last move says nothing of the sites any more.
     let moved_wall_ms = pair.durable.run.as_ref().and_then(|run| match run.phase {
         Phase::Ended { ending: Ending::Succeeded, at } if run.kind.is_return() || run.kind.takes_over() => {
@@ -63,7 +63,7 @@ pub(super) fn one_time_events(pair: &mut PairContext<'_>) -> Vec<(Problem, Prese
     let old =
         pair.durable.alerts.iter().filter(|alert| alert.kind == AlertKind::Attention && is_old(alert.since_wall_ms));
     let mut changes: Vec<_> = old.map(|alert| (alert.problem(), Presence::Absent)).collect();
-    for (page, text) in std::mem::take(&mut pair.watch.inputs.one_time_pages) {
+    for (page, text) in std::mem::take(&mut pair.alert_inputs_mut().one_time_pages) {
         let problem = if page == PageKind::Stopped { Problem::CancelledRun } else { Problem::Attention };
         // Each new event restarts the hour.
         changes.extend([(problem, Presence::Absent), (problem, Description::new(Site::Local, text, "status").into())]);

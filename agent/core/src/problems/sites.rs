@@ -1,13 +1,16 @@
 //! The rules about which site takes writes, which volume it uses, and where the route points (X7, X9).
 
 use super::presence::{Description, Presence};
-use crate::detect::PairContext;
+use crate::decide::no_copy::why_no_return;
+use crate::decide::situation::{checked_advice, read_situation};
+use crate::decide::standing_fence::writer_at_old_site;
+use crate::detect::Facts;
 use crate::model::{
     Domain, PageKind, Problem, Purpose, Role, Run, RunKind, SecondWriter, Site, SitesReading, Situation, Step, Users,
     VolumeState, Writes,
 };
 
-pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
+pub(super) fn old_site_writes(pair: &Facts<'_>) -> Presence {
     if pair.moved_since().is_none() {
         // A return that takes charge of that Nexus has yet to stop it.
         let has_to_stop = |run: &Run| run.entry(Step::Preserve).is_some() && !run.is_done(Step::Preserve);
@@ -25,7 +28,7 @@ pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
     if pair.rules.plan.purpose == Purpose::Route {
         return Description { is_harmless: true, ..Description::new(Site::Remote, cause, "return") }.into();
     }
-    let writer = pair.writer_at_old_site();
+    let writer = writer_at_old_site(pair);
     if let SecondWriter::OldSite(_) = writer {
         return of_writer(pair, writer, Description::new(Site::Remote, cause, "status")).into();
     }
@@ -41,12 +44,15 @@ pub(super) fn old_site_writes(pair: &PairContext<'_>) -> Presence {
 }
 
 /// Adds what to do about `writer`.
-fn of_writer(pair: &PairContext<'_>, writer: SecondWriter, found: Description) -> Description {
-    found.following(pair, pair.advise(&Situation { second_writer: Some(writer), ..pair.situation(Users::Served(&[])) }))
+fn of_writer(pair: &Facts<'_>, writer: SecondWriter, found: Description) -> Description {
+    found.following(
+        pair,
+        checked_advice(pair, &Situation { second_writer: Some(writer), ..read_situation(pair, Users::Served(&[])) }),
+    )
 }
 
 /// Both sites take writes, and the standing fence is not in charge: no move has left the other site behind.
-pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
+pub(super) fn standby_writes(pair: &Facts<'_>) -> Presence {
     let is_stuck = pair.durable.open_run().is_some_and(|run| run.stuck().next().is_some());
     if pair.moved_since().is_some() || pair.is_run_moving_users() && !is_stuck {
         return Presence::Absent;
@@ -67,7 +73,7 @@ pub(super) fn standby_writes(pair: &PairContext<'_>) -> Presence {
 }
 
 /// A Nexus at a site that cannot be reached may still take writes. So the alert about two writers stays until another one has opened.
-fn absent_unless_cut_off(pair: &PairContext<'_>, remote: Option<Writes>) -> Presence {
+fn absent_unless_cut_off(pair: &Facts<'_>, remote: Option<Writes>) -> Presence {
     let mut probes = pair.failure_histories(Site::Remote, |domain| domain != Domain::Service);
     let is_cut_off = remote == Some(Writes::NoAnswer) && probes.any(|one| one.fault.is_some());
     let is_open = |problem| pair.durable.alert(problem).is_some();
@@ -77,7 +83,7 @@ fn absent_unless_cut_off(pair: &PairContext<'_>, remote: Option<Writes>) -> Pres
 }
 
 /// Production does not use the image that is mirrored.
-pub(super) fn wrong_volume(pair: &PairContext<'_>) -> Presence {
+pub(super) fn wrong_volume(pair: &Facts<'_>) -> Presence {
     if pair.durable.open_run().is_some_and(|run| run.kind.is_restore() || run.kind.is_return()) {
         return Presence::Undecided;
     }
@@ -98,7 +104,7 @@ pub(super) fn wrong_volume(pair: &PairContext<'_>) -> Presence {
     Description { state: why, ..Description::new(Site::Remote, cause, "status").advising(advice) }.into()
 }
 
-pub(super) fn stray_clone(pair: &PairContext<'_>) -> Presence {
+pub(super) fn stray_clone(pair: &Facts<'_>) -> Presence {
     let Some(why) = pair.why_clone_is_in_the_way() else {
         let is_unread = pair.durable.volumes.local == VolumeState::Unknown && pair.durable.role == Role::AtRemote;
         return Presence::absent_if(!is_unread || pair.durable.outstanding.removable_clone().is_some());
@@ -109,7 +115,7 @@ pub(super) fn stray_clone(pair: &PairContext<'_>) -> Presence {
 
 /// The other site's daemon reports whether that site could take over. This daemon detects only three cases: the service runs on a
 /// clone, it stays on an image that the other site does not copy yet, or the other site is down.
-pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
+pub(super) fn no_standby(pair: &Facts<'_>) -> Presence {
     let (here, there) = (pair.this_site(), pair.site(Site::Remote));
     let mut probes = pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain));
     let has_stayed =
@@ -117,7 +123,7 @@ pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
     let (why, advice) = match pair.durable.role {
         Role::AtLocal if pair.rules.plan.purpose.is_failover() && pair.durable.runs_on_a_clone() => (
             format!("it runs on a clone that is not copied to {there}"),
-            match pair.why_no_return() {
+            match why_no_return(pair) {
                 Some(_) => "Keep it here with `stay`, and make the other site the standby",
                 None => "Once the other site is up, `return` the service, or keep it here with `stay` and `reprotect`",
             },
@@ -141,7 +147,7 @@ pub(super) fn no_standby(pair: &PairContext<'_>) -> Presence {
     Description { is_urgent, ..Description::new(Site::Local, cause, "status").advising(advice) }.into()
 }
 
-pub(super) fn route_mismatch(pair: &PairContext<'_>) -> Presence {
+pub(super) fn route_mismatch(pair: &Facts<'_>) -> Presence {
     let active = pair.durable.role.active_site();
     match (&pair.watch.inputs.route, pair.watch.alarms.elsewhere) {
         (Some(cause), Some((_, true))) => Description::new(active, cause, "status").into(),

@@ -1,92 +1,90 @@
 //! Whether the other site can still write, and what allows a run to continue if that is unknown (S6).
 
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, Step, StepResult, note};
 
-impl PairContext<'_> {
-    /// The proof that every step after the fence needs.
-    pub(crate) fn fenced(&self, run: &Run) -> Option<FenceProof> {
-        let FenceOutcome::Unconfirmed { .. } = run.fence.as_ref()? else { return Some(FenceProof::Confirmed) };
-        // In a forced run, a remote API server that is up must confirm the fence. No witness can replace that, and a
-        // consent only where the storage is lost.
-        if run.authority.is_forced() && self.remote_api_is_up() {
-            return run.unfenced.clone().filter(|_| self.is_stopped_without_storage(run)).map(FenceProof::Accepted);
-        }
-        // A forced run has no verdict. A witness's Down proves nothing if our own probes find the site up.
-        let down = !run.authority.is_forced() || self.is_remote_down();
-        match self.watch.seen.third_site_down(self.rules, 0, self.now).filter(|_| down) {
-            Some(witness) => Some(FenceProof::Witnessed { witness: witness.to_owned() }),
-            None => run.unfenced.clone().map(FenceProof::Accepted),
-        }
+/// The proof that every step after the fence needs.
+pub(super) fn fenced(pair: &Facts<'_>, run: &Run) -> Option<FenceProof> {
+    let FenceOutcome::Unconfirmed { .. } = run.fence.as_ref()? else { return Some(FenceProof::Confirmed) };
+    // In a forced run, a remote API server that is up must confirm the fence. No witness can replace that, and a
+    // consent only where the storage is lost.
+    if run.authority.is_forced() && remote_api_is_up(pair) {
+        return run.unfenced.clone().filter(|_| is_stopped_without_storage(pair, run)).map(FenceProof::Accepted);
     }
+    // A forced run has no verdict. A witness's Down proves nothing if our own probes find the site up.
+    let down = !run.authority.is_forced() || pair.is_remote_down();
+    match pair.watch.seen.third_site_down(pair.rules, 0, pair.now).filter(|_| down) {
+        Some(witness) => Some(FenceProof::Witnessed { witness: witness.to_owned() }),
+        None => run.unfenced.clone().map(FenceProof::Accepted),
+    }
+}
 
-    /// Whether the fence has done all that it can: Nexus was told to stop and does not serve, and its volume cannot be released without
-    /// its storage. The standing fence does the rest (L7).
-    pub(super) fn is_stopped_without_storage(&self, run: &Run) -> bool {
-        run.noted(Step::Fence, &note::TOLD_TO_STOP).is_some_and(|by| by == run.id.as_str())
-            && self.rules.plan.standing_fence
-            && self
-                .watch
-                .seen
-                .voters(self.rules, Site::Remote)
-                .any(|(probe, signal)| probe.domain == Domain::Service && !signal.last.is_up())
-    }
+/// Whether the fence has done all that it can: Nexus was told to stop and does not serve, and its volume cannot be released without
+/// its storage. The standing fence does the rest (L7).
+pub(super) fn is_stopped_without_storage(pair: &Facts<'_>, run: &Run) -> bool {
+    run.noted(Step::Fence, &note::TOLD_TO_STOP).is_some_and(|by| by == run.id.as_str())
+        && pair.rules.plan.standing_fence
+        && pair
+            .watch
+            .seen
+            .voters(pair.rules, Site::Remote)
+            .any(|(probe, signal)| probe.domain == Domain::Service && !signal.last.is_up())
+}
 
-    /// The domains that the fence need not wait for. They answer no probe, the run may continue without a confirmation,
-    /// and the standing fence follows (X7).
-    pub(super) fn not_waited_for(&self, run: &Run) -> Vec<Domain> {
-        let (rules, seen) = (self.rules, &self.watch.seen);
-        let is_accepted = run.unfenced.is_some() || seen.third_site_down(rules, 0, self.now).is_some();
-        if !is_accepted || !rules.plan.standing_fence || run.plan().planned {
-            return Vec::new();
-        }
-        let is_silent = |domain: &Domain| {
-            let mut probes = seen.remote(rules, *domain).peekable();
-            probes.peek().is_some() && probes.all(|(_, signal)| signal.state.is_down() && signal.last.is_silence())
-        };
-        Domain::ALL.into_iter().filter(is_silent).collect()
+/// The domains that the fence need not wait for. They answer no probe, the run may continue without a confirmation,
+/// and the standing fence follows (X7).
+pub(super) fn not_waited_for(pair: &Facts<'_>, run: &Run) -> Vec<Domain> {
+    let (rules, seen) = (pair.rules, &pair.watch.seen);
+    let is_accepted = run.unfenced.is_some() || seen.third_site_down(rules, 0, pair.now).is_some();
+    if !is_accepted || !rules.plan.standing_fence || run.plan().planned {
+        return Vec::new();
     }
+    let is_silent = |domain: &Domain| {
+        let mut probes = seen.remote(rules, *domain).peekable();
+        probes.peek().is_some() && probes.all(|(_, signal)| signal.state.is_down() && signal.last.is_silence())
+    };
+    Domain::ALL.into_iter().filter(is_silent).collect()
+}
 
-    /// Whether the run waits for an operator to accept an unconfirmed fence.
-    pub(crate) fn needs_consent_to_unfenced(&self) -> bool {
-        self.durable.open_run().is_some_and(|run| {
-            run.fence.is_some() && run.phase == Phase::Forward && !run.is_past_no_return() && self.fenced(run).is_none()
-        })
-    }
+/// Whether the run waits for an operator to accept an unconfirmed fence.
+pub(crate) fn needs_consent_to_unfenced(pair: &Facts<'_>) -> bool {
+    pair.durable.open_run().is_some_and(|run| {
+        run.fence.is_some() && run.phase == Phase::Forward && !run.is_past_no_return() && fenced(pair, run).is_none()
+    })
+}
 
-    /// Whether the remote API server answers: after a restart one answer is enough.
-    pub(super) fn remote_api_is_up(&self) -> bool {
-        self.watch.seen.remote(self.rules, Domain::ControlPlane).any(|(_, s)| s.state.is_up() || s.last.is_up())
-    }
+/// Whether the remote API server answers: after a restart one answer is enough.
+pub(super) fn remote_api_is_up(pair: &Facts<'_>) -> bool {
+    pair.watch.seen.remote(pair.rules, Domain::ControlPlane).any(|(_, s)| s.state.is_up() || s.last.is_up())
+}
 
-    /// Describes a sign of life of the remote site that forbids this run. A forced run relies on its fence instead of
-    /// the verdict: a Nexus that serves despite a confirmed fence accepts writes that a promotion would lose (S4, S6).
-    pub(super) fn forbidding_sign_of_life(&self, run: &Run) -> Option<String> {
-        let remote = self.site(Site::Remote);
-        // A clone overwrites nothing at the old site. A fenced site stays fenced, and the takeover continues (X4).
-        if !run.is_moving() || run.kind.is_takeover() && run.fence_confirmed().is_some() {
-            return None;
-        }
-        if run.kind.is_switchover() {
-            let Some(FenceOutcome::Unconfirmed { why }) = &run.fence else { return None };
-            return Some(format!("{remote} still takes uploads: {why}"));
-        }
-        if run.authority.is_forced() {
-            if let Some(FenceOutcome::Unconfirmed { why }) = &run.fence
-                && self.remote_api_is_up()
-                && !self.is_stopped_without_storage(run)
-            {
-                return Some(format!("the API server at {remote} answers but did not confirm the fence: {why}"));
-            }
-            let fenced = run.fence_confirmed()?;
-            let since_ms = if fenced.boot_id == self.now.boot_id { fenced.boot_ms } else { self.watch.role_since_ms };
-            let mut service = self.watch.seen.remote(self.rules, Domain::Service);
-            let (probe, _) = service.find(|(_, s)| s.last_up_ms.is_some_and(|at| at > since_ms))?;
-            return Some(format!("Nexus at {remote} still serves behind its confirmed fence (probe {})", probe.name));
-        }
-        let (what, at) = self.watch.seen.life_source(self.rules)?;
-        (at > run.life_since_ms).then(|| format!("{remote} is up again: {what} shows it"))
+/// Describes a sign of life of the remote site that forbids this run. A forced run relies on its fence instead of
+/// the verdict: a Nexus that serves despite a confirmed fence accepts writes that a promotion would lose (S4, S6).
+pub(super) fn forbidding_sign_of_life(pair: &Facts<'_>, run: &Run) -> Option<String> {
+    let remote = pair.site(Site::Remote);
+    // A clone overwrites nothing at the old site. A fenced site stays fenced, and the takeover continues (X4).
+    if !run.is_moving() || run.kind.is_takeover() && run.fence_confirmed().is_some() {
+        return None;
     }
+    if run.kind.is_switchover() {
+        let Some(FenceOutcome::Unconfirmed { why }) = &run.fence else { return None };
+        return Some(format!("{remote} still takes uploads: {why}"));
+    }
+    if run.authority.is_forced() {
+        if let Some(FenceOutcome::Unconfirmed { why }) = &run.fence
+            && remote_api_is_up(pair)
+            && !is_stopped_without_storage(pair, run)
+        {
+            return Some(format!("the API server at {remote} answers but did not confirm the fence: {why}"));
+        }
+        let fenced = run.fence_confirmed()?;
+        let since_ms = if fenced.boot_id == pair.now.boot_id { fenced.boot_ms } else { pair.watch.role_since_ms };
+        let mut service = pair.watch.seen.remote(pair.rules, Domain::Service);
+        let (probe, _) = service.find(|(_, s)| s.last_up_ms.is_some_and(|at| at > since_ms))?;
+        return Some(format!("Nexus at {remote} still serves behind its confirmed fence (probe {})", probe.name));
+    }
+    let (what, at) = pair.watch.seen.life_source(pair.rules)?;
+    (at > run.life_since_ms).then(|| format!("{remote} is up again: {what} shows it"))
 }
 
 /// Turns a failed fence into an unconfirmed one, because no required step may wait for the remote site (L1). Only a

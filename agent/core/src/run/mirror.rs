@@ -1,7 +1,7 @@
 //! Decides when this site's rbd-mirror may be stopped or restored, since several pairs may share it (S6, S9).
 
 use super::state::RunState;
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{DurablePair, Now, PairName, Phase, Run, Step};
 
 /// What a pair does to the mirror daemon.
@@ -30,25 +30,23 @@ impl Mirroring {
     }
 }
 
-impl<'a> PairContext<'a> {
-    /// The other pair that `step` would conflict with. That pair either needs rbd-mirror to stay away from its images,
-    /// or is restoring it right now.
-    pub(super) fn conflicting_pair(&self, step: Step) -> Option<&'a PairName> {
-        let in_the_way = match step {
-            Step::Quiesce => Mirroring::ComingBack,
-            Step::MirrorBack => Mirroring::HeldOff,
-            _ => return None,
-        };
-        let is_in_the_way = |n: &usize| (self.others)(*n).is_some_and(|other| Mirroring::of(other) == in_the_way);
-        let found = (0..self.policy.pairs.len()).find(is_in_the_way)?;
-        Some(&self.policy.pairs[found].name)
-    }
+/// The other pair that `step` would conflict with. That pair either needs rbd-mirror to stay away from its images,
+/// or is restoring it right now.
+pub(super) fn conflicting_pair<'a>(pair: &Facts<'a>, step: Step) -> Option<&'a PairName> {
+    let in_the_way = match step {
+        Step::Quiesce => Mirroring::ComingBack,
+        Step::MirrorBack => Mirroring::HeldOff,
+        _ => return None,
+    };
+    let is_in_the_way = |n: &usize| (pair.others)(*n).is_some_and(|other| Mirroring::of(other) == in_the_way);
+    let found = (0..pair.policy.pairs.len()).find(is_in_the_way)?;
+    Some(&pair.policy.pairs[found].name)
 }
 
 impl RunState {
     /// Whether every call that a quiesce may have sent, even before a restart, has arrived. A call lasts no longer than
     /// the lease margin. A late call would silently stop the rbd-mirror that was just restored.
-    pub(super) fn have_calls_settled(&self, pair: &PairContext<'_>, run: &Run) -> bool {
+    pub(super) fn have_calls_settled(&self, pair: &Facts<'_>, run: &Run) -> bool {
         let (now, margin) = (pair.now, pair.rules.plan.lease_margin);
         // In a run on a clone, every step creates something, not only the first.
         let undone = |step| !run.kind.is_failover() || run.row(step).is_some_and(|row| row.undone_by.is_some());

@@ -2,21 +2,21 @@
 //!
 //! This code reads the plan instead of branching on the kind of run. Start reading at [`RunState::drive`].
 
-mod begin;
+pub(crate) mod begin;
 mod cancel;
 mod changes;
-mod fence;
+pub(crate) mod fence;
 mod forward;
 mod mirror;
 mod progress;
 mod recheck;
 mod recheck_step;
-mod renew;
-mod results;
+pub(crate) mod renew;
+pub(crate) mod results;
 mod resume;
 mod returning;
 mod state;
-mod stuck;
+pub(crate) mod stuck;
 mod waiting;
 
 pub(crate) use self::state::RunState;

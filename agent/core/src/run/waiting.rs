@@ -4,24 +4,24 @@
 
 use std::time::Duration;
 
+use super::mirror::conflicting_pair;
+use super::results::mark_stuck;
 use super::state::RunState;
-use crate::detect::{PairContext, due};
+use crate::detect::{Effects, Facts, due};
 use crate::model::{GateState, Mode, PageKind, PairName, Phase, Run, Site, Step, StepLimit, StepStatus};
 
 /// How long a step that copies data may go without progress. The daemon notes progress as a wait.
 const LONG_WORK: Duration = Duration::from_secs(24 * 3600);
 
-impl PairContext<'_> {
-    /// Whether the mode `observe` suspends the open run. Before its point of no return, it is cancelled instead.
-    pub(super) fn is_held_by_mode(&self) -> bool {
-        let goes_on = |run: &Run| run.phase == Phase::Forward && run.has_writes_left();
-        self.rules.mode == Mode::Observe && self.durable.open_run().is_some_and(goes_on)
-    }
+/// Whether the mode `observe` suspends the open run. Before its point of no return, it is cancelled instead.
+pub(super) fn is_held_by_mode(pair: &Facts<'_>) -> bool {
+    let goes_on = |run: &Run| run.phase == Phase::Forward && run.has_writes_left();
+    pair.rules.mode == Mode::Observe && pair.durable.open_run().is_some_and(goes_on)
 }
 
 impl RunState {
     /// Called after every event.
-    pub(super) fn report_waits(&mut self, pair: &mut PairContext<'_>) {
+    pub(super) fn report_waits(&mut self, pair: &mut Effects<'_>) {
         report_overdue(pair);
         self.report_missing_lease(pair);
         self.report_held_up(pair);
@@ -34,7 +34,7 @@ impl RunState {
     }
 
     /// Pages if a run has waited for its lease for longer than a step may take.
-    fn report_missing_lease(&mut self, pair: &mut PairContext<'_>) {
+    fn report_missing_lease(&mut self, pair: &mut Effects<'_>) {
         let has_lease = pair.holds_lease();
         let Some(run) = pair.durable.open_run().filter(|run| !has_lease && !run.is_preparing()) else {
             self.without_lease = None;
@@ -49,8 +49,8 @@ impl RunState {
     }
 
     /// A reload to `observe` is refused beyond the point of no return, but the daemon may be started in that mode.
-    fn report_held_by_mode(&mut self, pair: &mut PairContext<'_>) {
-        let Some(run) = pair.durable.open_run().filter(|run| run.is_past_no_return() && pair.is_held_by_mode()) else {
+    fn report_held_by_mode(&mut self, pair: &mut Effects<'_>) {
+        let Some(run) = pair.durable.open_run().filter(|run| run.is_past_no_return() && is_held_by_mode(pair)) else {
             self.held_by_mode = None;
             return;
         };
@@ -66,7 +66,7 @@ impl RunState {
 
     /// Pages if a run has waited for another pair's run for longer than a step may take. That run may be paused for
     /// days.
-    fn report_held_up(&mut self, pair: &mut PairContext<'_>) {
+    fn report_held_up(&mut self, pair: &mut Effects<'_>) {
         let waits = pair.durable.open_run().filter(|_| pair.durable.pause.is_none());
         let Some((run, (step, other))) = waits.and_then(|run| Some((run, held_up_by(pair, run)?))) else {
             self.held_up = None;
@@ -84,7 +84,7 @@ impl RunState {
 }
 
 /// A step that takes too long is reported, and waits for an operator.
-fn report_overdue(pair: &mut PairContext<'_>) {
+fn report_overdue(pair: &mut Effects<'_>) {
     let Some(run) = pair.durable.open_run() else { return };
     let (plan, now) = (&pair.rules.plan, pair.now);
     let limit = |step: Step| match step.spec().limit {
@@ -102,7 +102,7 @@ fn report_overdue(pair: &mut PairContext<'_>) {
         |step: Step, since: u64| !step.is_recheck() && now.since(since) > limit(step).saturating_add(waits(step));
     let Some((step, _, since)) = run.running().find(|(step, _, since)| is_late(*step, since.boot_ms)) else { return };
     let (id, message) = (run.id.clone(), format!("not over after {} s", now.since(since.boot_ms).as_secs()));
-    pair.mark_stuck(step, message.clone());
+    mark_stuck(pair, step, message.clone());
     let advice = if step == Step::Promote {
         "It is neither killed nor repeated: check `rbd snap ls --all` and the processes of the run before `retry`"
     } else {
@@ -112,7 +112,7 @@ fn report_overdue(pair: &mut PairContext<'_>) {
 }
 
 /// The step of `run` that waits for nothing but another pair, and that pair.
-fn held_up_by<'a>(pair: &PairContext<'a>, run: &Run) -> Option<(Step, &'a PairName)> {
+fn held_up_by<'a>(pair: &Facts<'a>, run: &Run) -> Option<(Step, &'a PairName)> {
     let waits = |step: &Step| {
         let status = run.entry(*step).map(|entry| &entry.status);
         let is_needed = match run.phase {
@@ -123,5 +123,5 @@ fn held_up_by<'a>(pair: &PairContext<'a>, run: &Run) -> Option<(Step, &'a PairNa
         is_needed && matches!(status, Some(StepStatus::Pending | StepStatus::Waiting { .. }))
     };
     let mut waiting = [Step::Quiesce, Step::MirrorBack].into_iter().filter(waits);
-    waiting.find_map(|step| Some((step, pair.conflicting_pair(step)?)))
+    waiting.find_map(|step| Some((step, conflicting_pair(pair, step)?)))
 }

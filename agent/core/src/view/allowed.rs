@@ -1,11 +1,11 @@
 //! Lists the commands that the web UI may offer, by asking [`allowed`] about each.
 
 use crate::decide::allowed;
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{ANY_LOSS, NO_REASON, OperatorCommand, RecoveryPoint, Run};
 
 /// The commands that would be accepted now. Their reasons and durations are examples, and a restore has the consent that it needs.
-pub(super) fn commands(pair: &PairContext<'_>) -> Vec<OperatorCommand> {
+pub(super) fn commands(pair: &Facts<'_>) -> Vec<OperatorCommand> {
     let reason = || NO_REASON.to_owned();
     let mut commands = vec![
         OperatorCommand::Return { reason: reason(), copy_uploads: false },

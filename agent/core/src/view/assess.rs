@@ -3,8 +3,13 @@
 //! Start reading at [`assess`].
 
 use super::estimate::{loss_at_request, targets};
+use crate::decide::compare::is_copy_unproven;
+use crate::decide::drills::drill_status;
+use crate::decide::situation::demotion;
 use crate::decide::{DrillObstacle, DrillState};
-use crate::detect::PairContext;
+use crate::detect::Facts;
+use crate::detect::conclusions::storage::{node_lost_ceph, storage_link_down};
+use crate::detect::conclusions::users::{probes_of_users, serves_again, users_unserved};
 use crate::model::{
     AlertSeverity, Concern, Demotion, Ending, FailedCheck, GateState, ImageName, LossBound, Mode, Phase, Problem,
     Protection, ProtectionState, Purpose, Reading, Role, Run, RunKind, Site, Step, Verdict, VolumeState, Writes,
@@ -32,7 +37,7 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    pub fn live(pair: &PairContext<'_>) -> Self {
+    pub fn live(pair: &Facts<'_>) -> Self {
         let mut findings = pair.obstacles(|_| true);
         let readiness: GateState = pair.readiness_gate(false);
         findings.extend((!readiness.open && findings.is_empty()).then_some(readiness.value));
@@ -43,7 +48,7 @@ impl Observed {
         let here = pair.site(Site::Local);
         let promoted = pair.promoted_image().filter(|_| pair.watch.verdict == Verdict::Up);
         findings.extend(promoted.map(|image| format!("{image} is primary at {here}, so nothing is copied to it")));
-        if pair.durable.open_run().is_none() && pair.demotion(Site::Remote) == Demotion::Read {
+        if pair.durable.open_run().is_none() && demotion(pair, Site::Remote) == Demotion::Read {
             findings
                 .push(format!("an image at {} is not primary, so nothing is copied from it", pair.site(Site::Remote)));
         }
@@ -64,7 +69,7 @@ impl Observed {
             findings,
             closed: pair.gates_against_auto(),
             copies_in_doubt: in_doubt.map(|image| image.image.clone()).collect(),
-            serves_again: pair.serves_again(),
+            serves_again: serves_again(pair),
             standby_down: match pair.durable.role {
                 Role::AtLocal => pair.old_site_probes().any(Reading::is_down) || old_site_fails(pair),
                 Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some() || is_read_down_here(pair),
@@ -75,17 +80,17 @@ impl Observed {
 }
 
 /// The standby of a switch runs all the time. Its alert waits longer than the description.
-fn is_read_down_here(pair: &PairContext<'_>) -> bool {
+fn is_read_down_here(pair: &Facts<'_>) -> bool {
     let mut probes = pair.watch.seen.voters(pair.rules, Site::Local);
     pair.rules.plan.purpose == Purpose::Route && probes.any(|(_, signal)| signal.state.is_down())
 }
 
-fn old_site_fails(pair: &PairContext<'_>) -> bool {
+fn old_site_fails(pair: &Facts<'_>) -> bool {
     pair.failure_histories(Site::Remote, |domain| pair.matters_at_standby(domain)).any(|probe| probe.failing)
 }
 
 /// The state and its reasons. [`super::next::describe`] adds what to do.
-pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
+pub(super) fn assess(pair: &Facts<'_>, observed: Observed) -> Protection {
     if pair.is_only_watched() {
         return of_watchdog(pair, &observed);
     }
@@ -119,7 +124,7 @@ pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
     Protection { state, reasons, ..Protection::default() }
 }
 
-fn of_watchdog(pair: &PairContext<'_>, observed: &Observed) -> Protection {
+fn of_watchdog(pair: &Facts<'_>, observed: &Observed) -> Protection {
     let (state, reason) = match observed.verdict {
         _ if is_down(pair, observed) => (ProtectionState::Down, Some(Concern::Outage)),
         _ if observed.self_check_fails => (ProtectionState::Unknown, Some(Concern::SelfCheckFailed)),
@@ -130,14 +135,14 @@ fn of_watchdog(pair: &PairContext<'_>, observed: &Observed) -> Protection {
 }
 
 /// Two writers, an outage, and runs.
-fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
+fn incidents(pair: &Facts<'_>, observed: &Observed) -> Vec<Concern> {
     let durable = &*pair.durable;
     let restore = durable.open_run().filter(|run| run.kind.is_restore());
     let is_stopping = |run: &Run| run.was_begun(Step::ShutDown) && !run.is_over(Step::StartUp);
     // The first step may hang before Nexus stops, and the last one after it has started.
     let is_certain = |run: &Run| run.is_over(Step::ShutDown) && !run.was_begun(Step::StartUp);
     let is_shut_down = restore.is_some_and(|run| {
-        is_stopping(run) && (is_certain(run) || observed.verdict != Verdict::Up && pair.outage().holds())
+        is_stopping(run) && (is_certain(run) || observed.verdict != Verdict::Up && users_unserved(pair).holds())
     });
     // Until it stops Nexus, a restore changes nothing for users or for a failover.
     let is_trying = restore.is_some_and(|run| !run.was_begun(Step::ShutDown) && run.stuck().next().is_none());
@@ -162,14 +167,14 @@ fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
     }
     // The probes of a site need not test writes.
     let is_read_only = pair.sites().is_some_and(|sites| sites.at(pair.serving_site()).nexus == Writes::Refused);
-    let is_failing = is_read_only || pair.probes_of_users().any(|probe| probe.fault.is_some() && probe.worked.0 == 0);
+    let is_failing = is_read_only || probes_of_users(pair).any(|probe| probe.fault.is_some() && probe.worked.0 == 0);
     let is_interrupted = is_failing && run.as_ref().is_some_and(progresses) && !reasons.contains(&Concern::Outage);
     reasons.extend(run);
     reasons.extend(is_interrupted.then_some(Concern::Interrupted));
     reasons
 }
 
-fn is_down(pair: &PairContext<'_>, observed: &Observed) -> bool {
+fn is_down(pair: &Facts<'_>, observed: &Observed) -> bool {
     // Right after a move the verdict still rests on readings from before it.
     let has_not_moved = pair.durable.role != Role::AtLocal && pair.serving_site() == Site::Remote;
     let by_verdict = matches!(observed.verdict, Verdict::ServiceDown | Verdict::StorageDown | Verdict::SiteDown);
@@ -177,13 +182,13 @@ fn is_down(pair: &PairContext<'_>, observed: &Observed) -> bool {
 }
 
 /// Where no data moves, an old site that serves again is harmless.
-fn has_two_writers(pair: &PairContext<'_>, problem: Problem) -> bool {
+fn has_two_writers(pair: &Facts<'_>, problem: Problem) -> bool {
     pair.rules.plan.purpose.is_failover()
         && pair.durable.alert(problem).is_some_and(|alert| alert.protection().is_some())
 }
 
 /// Whether the other site could take over from this one.
-fn while_active(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
+fn while_active(pair: &Facts<'_>, observed: &Observed) -> Vec<Concern> {
     let durable = &*pair.durable;
     let succeeded = |run: &&Run| matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
     let moved = match durable.run.as_ref().filter(succeeded).map(|run| run.kind) {
@@ -209,7 +214,7 @@ fn while_active(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
 }
 
 /// What stands between this site and a takeover within the targets.
-fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
+fn risks(pair: &Facts<'_>, observed: Observed) -> Vec<Concern> {
     let Observed { verdict, self_check_fails, loss, findings, closed, copies_in_doubt, standby_down, .. } = observed;
     let is_restoring =
         pair.durable.open_run().is_some_and(|run| run.kind.is_restore() && run.was_begun(Step::Overwrite));
@@ -221,11 +226,11 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         ),
         (standby_down, Concern::StandbyDown),
         (self_check_fails, Concern::SelfCheckFailed),
-        (pair.storage_link_down().holds(), Concern::StorageLinkDown),
+        (storage_link_down(pair).holds(), Concern::StorageLinkDown),
         (verdict != Verdict::Up && !self_check_fails, Concern::ProbesNotUp),
         (pair.rules.mode == Mode::Observe, Concern::ObserveOnly),
         (pair.durable.pause.is_some(), Concern::Paused),
-        (pair.node_lost_ceph().holds(), Concern::NodeSilent),
+        (node_lost_ceph(pair).holds(), Concern::NodeSilent),
         (!findings.is_empty(), Concern::NotReady { findings }),
         (!pair.watch.risks.is_empty(), Concern::Degraded { findings: FailedCheck::texts(&pair.watch.risks) }),
     ];
@@ -246,24 +251,24 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
     reasons.extend(missing_drill(pair));
     let is_failing = pair.durable.alert(Problem::FailingComparison).is_some();
     let why = if pair.is_comparison_repeated() { Concern::CopyComparedAgain } else { Concern::CopyNotCompared };
-    reasons.extend((is_failing || pair.is_copy_unproven()).then_some(why));
+    reasons.extend((is_failing || is_copy_unproven(pair)).then_some(why));
     reasons
 }
 
-fn stuck_cleanup(pair: &PairContext<'_>) -> Option<Concern> {
+fn stuck_cleanup(pair: &Facts<'_>) -> Option<Concern> {
     let run = pair.durable.open_run().filter(|run| run.is_preparing())?;
     let step = run.step_for_operator()?;
     Some(Concern::CleanupStuck { run: run.id.clone(), step })
 }
 
-fn missed_rto(pair: &PairContext<'_>) -> Option<Concern> {
+fn missed_rto(pair: &Facts<'_>) -> Option<Concern> {
     let target_ms = millis(pair.rules.rto_max?);
     let expected_ms = targets(pair).recovery?.total_ms;
     (expected_ms > target_ms).then_some(Concern::RecoveryOverTarget { expected_ms, target_ms })
 }
 
-fn missing_drill(pair: &PairContext<'_>) -> Option<Concern> {
-    let status = pair.drill_status()?;
+fn missing_drill(pair: &Facts<'_>) -> Option<Concern> {
+    let status = drill_status(pair)?;
     match (status.obstacle, status.failure, status.state) {
         (Some(DrillObstacle::Promote), ..) => Some(Concern::NotDrillable),
         (Some(DrillObstacle::NoRecoveryPoint), ..) => Some(Concern::NoRecoveryPoint),

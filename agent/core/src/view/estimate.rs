@@ -1,6 +1,6 @@
 //! The expected time to recover, from the settings, the last drill and the route's TTL. No decision depends on it.
 
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{Drill, LossBound, PairPolicy, Purpose, RecoveryEstimate, Role, RunKind, Site, Targets, millis};
 
 // The times of steps are those of `docs/performance.md`, rounded up.
@@ -13,7 +13,7 @@ const PROMOTE_STEPS_MS: u64 = 35_000;
 /// The steps of a failover that only switches the route.
 const REROUTE_STEPS_MS: u64 = 6_000;
 
-pub(super) fn targets(pair: &PairContext<'_>) -> Targets {
+pub(super) fn targets(pair: &Facts<'_>) -> Targets {
     let rules = pair.rules;
     let stands_by = rules.plan.purpose != Purpose::Watch && pair.durable.role == Role::AtRemote;
     Targets {
@@ -25,7 +25,7 @@ pub(super) fn targets(pair: &PairContext<'_>) -> Targets {
 }
 
 /// The possible loss that the gate of a failover would meet. It may grow until the outage is declared.
-pub(super) fn loss_at_request(pair: &PairContext<'_>) -> LossBound {
+pub(super) fn loss_at_request(pair: &Facts<'_>) -> LossBound {
     match pair.bound() {
         LossBound::AtMost(loss_ms) if pair.watch.hold.is_none() => {
             let detection_ms = estimate_recovery(pair.rules, pair.run_kind(), None, None).detection_ms;

@@ -3,17 +3,20 @@
 mod allowed;
 mod assess;
 mod estimate;
-mod history;
 mod next;
 mod past;
+mod recovery_points;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::estimate::estimate_recovery;
-pub use self::history::{HistoryView, PointComparison, PointView};
 pub use self::past::JournalView;
+pub use self::recovery_points::{HistoryView, PointComparison, PointView};
+use crate::decide::approval::as_of_now;
+use crate::decide::drills::drill_status;
+use crate::decide::gates::read_gates;
 use crate::decide::{DrillStatus, Initiator};
-use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
+use crate::detect::{DomainState, Facts, MIN_ROUNDS, Signal};
 use crate::model::{
     Alert, CopyStatus, Domain, Drill, GateState, HealthQuery, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now,
     OperatorCommand, Outstanding, PairId, Pause, PlannedSwitchover, Policy, Protection, Purpose, Reading,
@@ -251,9 +254,9 @@ impl State {
     }
 
     /// Calls `work` with a copy of a pair's state, so that nothing changes.
-    fn on_copy<T>(&self, n: usize, policy: &Policy, now: Now, work: impl FnOnce(&PairContext<'_>) -> T) -> Option<T> {
+    fn on_copy<T>(&self, n: usize, policy: &Policy, now: Now, work: impl FnOnce(&Facts<'_>) -> T) -> Option<T> {
         let mut pair = self.pairs.get(n)?.clone();
-        let context = PairContext {
+        let facts = Facts {
             id: PairId(u32::try_from(n).unwrap_or(u32::MAX)),
             rules: policy.pairs.get(n)?,
             policy,
@@ -263,14 +266,13 @@ impl State {
             now,
             durable: &mut pair.durable,
             watch: &mut pair.watch,
-            out: &mut Vec::new(),
         };
-        Some(work(&context))
+        Some(work(&facts))
     }
 }
 
 impl PairView {
-    fn of(pair: &PairContext<'_>, protection: Protection) -> Self {
+    fn of(pair: &Facts<'_>, protection: Protection) -> Self {
         let rules = pair.rules;
         let now = pair.now;
         let durable = &pair.durable;
@@ -328,7 +330,7 @@ impl PairView {
             gates: gates(pair, Initiator::Operator { accept_loss_ms: None }),
             automatic: gates(pair, Initiator::Automatic),
             would_flip: would_flip(pair),
-            request: durable.request.clone().map(|request| pair.as_of_now(request)),
+            request: durable.request.clone().map(|request| as_of_now(pair, request)),
             run: durable.run.clone(),
             outstanding: durable.outstanding.clone(),
             allowed: Vec::new(),
@@ -338,7 +340,7 @@ impl PairView {
             point_problem: watch.points.problem.clone(),
             points_every_ms: watch.points.every_ms(),
             drill: durable.drill,
-            drill_status: pair.drill_status(),
+            drill_status: drill_status(pair),
             planned: durable.planned.clone(),
             pause: durable.pause.clone(),
             blocked_until_wall_ms: durable.blocked_until_wall_ms,
@@ -348,17 +350,17 @@ impl PairView {
     }
 }
 
-fn gates(pair: &PairContext<'_>, asking: Initiator) -> Vec<GateState> {
-    if pair.is_only_watched() { Vec::new() } else { pair.gates(asking) }
+fn gates(pair: &Facts<'_>, asking: Initiator) -> Vec<GateState> {
+    if pair.is_only_watched() { Vec::new() } else { read_gates(pair, asking) }
 }
 
-fn copies_in_doubt(pair: &PairContext<'_>) -> Vec<ImageName> {
+fn copies_in_doubt(pair: &Facts<'_>) -> Vec<ImageName> {
     let images = pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
     images.filter(|image| pair.durable.in_doubt_mark(image).is_some()).map(|image| image.image.clone()).collect()
 }
 
 /// What would still have to happen before a failover is asked for.
-fn would_flip(pair: &PairContext<'_>) -> Vec<String> {
+fn would_flip(pair: &Facts<'_>) -> Vec<String> {
     let rules = pair.rules;
     let now = pair.now;
     let seen = &pair.watch.seen;

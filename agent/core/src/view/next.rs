@@ -4,24 +4,30 @@ use std::time::Duration;
 
 use super::assess::{Observed, assess};
 use crate::advise::Advice;
-use crate::detect::PairContext;
+use crate::decide::outage::outage_facts;
+use crate::decide::situation::{checked_advice, read_situation};
+use crate::decide::standing_fence::writer_at_old_site;
+use crate::detect::Facts;
+use crate::detect::conclusions::signs::health;
+use crate::detect::conclusions::supported_conclusions;
 use crate::model::{
     Cause, Concern, Next, Offer, OperatorCommand, PodFault, Protection, ProtectionState, Question, SecondWriter,
     Situation, Until, Users, in_words,
 };
+use crate::run::stuck::stuck_step;
 
-pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
+pub(super) fn describe(pair: &Facts<'_>) -> Protection {
     let Protection { state, reasons, .. } = assess(pair, Observed::live(pair));
     let is_down = reasons.contains(&Concern::Outage);
     let is_suspected = pair.watch.hold.is_some() && reasons.contains(&Concern::ProbesNotUp);
-    let outage = (is_down || is_suspected).then(|| pair.outage_facts()).flatten();
+    let outage = (is_down || is_suspected).then(|| outage_facts(pair)).flatten();
     let concerns = deciding(&reasons);
     let situation = Situation {
         second_writer: second_writer(pair, &reasons),
         question: reasons.iter().find_map(|reason| question(pair, reason)),
-        ..pair.situation(if is_down || is_suspected { Users::NotServed } else { Users::Served(&concerns) })
+        ..read_situation(pair, if is_down || is_suspected { Users::NotServed } else { Users::Served(&concerns) })
     };
-    let Advice { next: action, mut text, see, .. } = pair.advise(&situation);
+    let Advice { next: action, mut text, see, .. } = checked_advice(pair, &situation);
     // An alert is sent once, and so cannot have the time that is left.
     if let Next::Wait { until: Until::AskedAgain { in_ms } } = action {
         let left = in_words(Duration::from_millis(in_ms));
@@ -33,7 +39,7 @@ pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
     let advice = Some(text).filter(|text| !text.is_empty());
     let shows_log = is_down && pair.watch.hold.is_none();
     let is_unexplained = matches!(situation.health.cause, None | Some(Cause::Pod(PodFault::Crashes { .. })));
-    let errors = pair.health().filter(|_| shows_log && is_unexplained).map(|health| health.errors.clone());
+    let errors = health(pair).filter(|_| shows_log && is_unexplained).map(|health| health.errors.clone());
     let is_in_log = situation.health.cause.is_none_or(Cause::may_be_in_log);
     Protection {
         state,
@@ -41,7 +47,7 @@ pub(super) fn describe(pair: &PairContext<'_>) -> Protection {
         outage,
         errors: errors.unwrap_or_default(),
         first_error: pair.first_error().filter(|_| shows_log && is_in_log).cloned(),
-        conclusions: pair.conclusions(),
+        conclusions: supported_conclusions(pair),
         action,
         advice,
         next: command.or(see),
@@ -66,23 +72,23 @@ fn deciding(reasons: &[Concern]) -> Vec<&Concern> {
     concerns
 }
 
-fn second_writer(pair: &PairContext<'_>, reasons: &[Concern]) -> Option<SecondWriter> {
+fn second_writer(pair: &Facts<'_>, reasons: &[Concern]) -> Option<SecondWriter> {
     let is_urgent = pair.durable.open_run().is_some() || pair.is_move_abandoned() || reasons.contains(&Concern::Outage);
     reasons.iter().find_map(|reason| match reason {
         // While the old Nexus does not serve, finishing the move and ending an outage come first.
-        Concern::OldSiteWritable if pair.watch.alarms.returned.serving || !is_urgent => Some(pair.writer_at_old_site()),
+        Concern::OldSiteWritable if pair.watch.alarms.returned.serving || !is_urgent => Some(writer_at_old_site(pair)),
         Concern::StandbyWritable => Some(SecondWriter::Standby),
         _ => None,
     })
 }
 
-fn question(pair: &PairContext<'_>, reason: &Concern) -> Option<Question> {
+fn question(pair: &Facts<'_>, reason: &Concern) -> Option<Question> {
     match reason {
         Concern::ApprovalPending { .. } => {
             let request = pair.durable.request.as_ref()?;
             Some(Question::Approval(Offer { command: request.approve_command(), order: request.approval() }))
         }
-        Concern::StepStuck { step, .. } => Some(Question::Stuck(pair.stuck_step(pair.durable.open_run()?, *step))),
+        Concern::StepStuck { step, .. } => Some(Question::Stuck(stuck_step(pair, pair.durable.open_run()?, *step))),
         _ => None,
     }
 }

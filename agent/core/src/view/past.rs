@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::assess::{Observed, assess};
-use crate::detect::{PairContext, SelfCheckState, WatchState};
+use crate::detect::{Facts, SelfCheckState, WatchState};
 use crate::model::{
     AlertKind, DB_FLUSH_MS, DurablePair, ImageName, LossBound, Now, PairId, PairName, PairPolicy, Policy, Problem,
     ProtectionState, Record, Role, Verdict, millis,
@@ -122,7 +122,7 @@ impl JournalView {
                 || durable.alert(Problem::StandbyDown).is_some(),
             is_replicated: None,
         };
-        let context = PairContext {
+        let context = Facts {
             id: PairId(u32::try_from(*n).unwrap_or(u32::MAX)),
             rules: policy.pairs.get(*n)?,
             policy,
@@ -132,7 +132,6 @@ impl JournalView {
             now: Now { boot_ms: 0, wall_ms, boot_id: 0 },
             durable,
             watch,
-            out: &mut Vec::new(),
         };
         Some(assess(&context, observed).state)
     }

@@ -10,30 +10,31 @@
 //! `signs.rs` makes the readings that they list.
 //!
 //! To add one: a [`Statement`](crate::model::Statement), a function that lists the readings for and against it, and an entry in
-//! [`PairContext::conclusions`].
+//! [`supported_conclusions`].
 
-mod cause;
-mod data;
-mod signs;
-mod storage;
-mod users;
+pub(crate) mod cause;
+pub(crate) mod data;
+pub(crate) mod signs;
+pub(crate) mod storage;
+pub(crate) mod users;
 
-use super::context::PairContext;
+use self::data::{data_missing, volume_deleted};
+use self::storage::{ceph_down, node_lost_ceph, storage_link_down};
+use self::users::{database_fails, site_down, users_unserved};
+use super::facts::Facts;
 use crate::model::ConclusionView;
 
-impl PairContext<'_> {
-    /// Every statement that a reading supports.
-    pub fn conclusions(&self) -> Vec<ConclusionView> {
-        let all = [
-            self.outage(),
-            self.site_down(),
-            self.ceph_down(),
-            self.storage_link_down(),
-            self.node_lost_ceph(),
-            self.database_fails(),
-            self.data_missing(),
-            self.volume_deleted(),
-        ];
-        all.iter().filter_map(|conclusion| conclusion.view()).collect()
-    }
+/// Every statement that a reading supports.
+pub(crate) fn supported_conclusions(pair: &Facts<'_>) -> Vec<ConclusionView> {
+    let all = [
+        users_unserved(pair),
+        site_down(pair),
+        ceph_down(pair),
+        storage_link_down(pair),
+        node_lost_ceph(pair),
+        database_fails(pair),
+        data_missing(pair),
+        volume_deleted(pair),
+    ];
+    all.iter().filter_map(|conclusion| conclusion.view()).collect()
 }

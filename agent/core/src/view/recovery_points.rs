@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::detect::PairContext;
+use crate::detect::Facts;
 use crate::model::{Pin, PoolSpace, RecoveryPoint};
 
 /// The recovery points that are complete at this site.
@@ -57,7 +57,7 @@ pub enum PointComparison {
 
 impl HistoryView {
     /// None without recovery points.
-    pub(super) fn of(pair: &PairContext<'_>) -> Option<Self> {
+    pub(super) fn of(pair: &Facts<'_>) -> Option<Self> {
         let known = &pair.durable.history;
         let watch = &pair.watch.history;
         let view = |point: &RecoveryPoint| PointView {
