@@ -353,7 +353,10 @@ pub fn view() -> View {
         self_check_failure: None,
         self_checks: vec![SignalView { site: None, domain: None, votes: false, ..signal_view("own-api", Reading::Up) }],
         pairs: vec![PairView {
-            allowed: Vec::new(),
+            allowed: vec![
+                understudy_core::OperatorCommand::Pause { for_ms: None, reason: "test".into() },
+                understudy_core::OperatorCommand::Silence { for_ms: 1, reason: "test".into() },
+            ],
             outstanding: Default::default(),
             name: "nexus".into(),
             protection: protection(vec![Concern::ProbesNotUp]),

@@ -4,9 +4,10 @@
 //! [`read`].
 
 use serde_json::json;
+use tokio::time::timeout;
 use understudy_clients::rbd::Cli;
 use understudy_core::note::RESUMED;
-use understudy_core::{CloneEvidence, CloneUsage, FoundClone, ImageName, Routed, Writes};
+use understudy_core::{CloneEvidence, CloneUsage, Doubt, FoundClone, ImageName, Routed, Writes};
 
 use super::provision::Provisioned;
 use super::{CloneRef, cli, isolation};
@@ -15,7 +16,8 @@ use crate::manifests::bundle::Claim;
 use crate::rbd::images::exists;
 use crate::rbd::{claims, marks, snapshots};
 use crate::route::current;
-use crate::{Context, ReadContext, StepError};
+use crate::workload::stop::GIVE_UP;
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The clone behind the claim, for the regular reading of the sites. `None` if it leads to an ordinary image.
 pub(crate) async fn read(ctx: &ReadContext) -> Result<Option<FoundClone>, StepError> {
@@ -189,12 +191,36 @@ pub(crate) async fn confirm_writable(ctx: &ReadContext) -> Result<(), StepError>
     Ok(())
 }
 
-/// Lets Nexus on the clone take uploads again, if an earlier return has stopped them.
-pub(crate) async fn resume_uploads(ctx: &Context) -> Result<(), StepError> {
+/// Lets Nexus on the clone take uploads again, if an earlier return has stopped them. Returns the result of the step if an operator must
+/// accept a doubt first.
+pub(crate) async fn resume_uploads(ctx: &Context) -> Result<Option<StepDone>, StepError> {
     let local = ctx.local();
     if !local.is_to_be_resumed(ctx) {
-        return Ok(());
+        return Ok(None);
+    }
+    if let Some(doubt) = second_writer(ctx).await {
+        return Ok(Some(StepDone { doubts: vec![doubt], ..StepDone::default() }));
     }
     local.resume_writes(ctx).await?;
-    ctx.note(RESUMED, &true).await
+    ctx.note(RESUMED, &true).await.map(|()| None)
+}
+
+/// A return that has stopped uploads here may have started Nexus at the old site. If that site cannot be read, it cannot be fenced
+/// either, so an operator must accept that both sites may take uploads (S6).
+async fn second_writer(ctx: &Context) -> Option<Doubt> {
+    if ctx.input.accepted_doubts.iter().any(|name| name == Doubt::SECOND_WRITER) {
+        return None;
+    }
+    let old = ctx.remote();
+    let (writes, is_started) = tokio::join!(old.writes(), timeout(GIVE_UP, old.is_started()));
+    // The standing fence deals with a Nexus that answers, and with one whose API server does.
+    if matches!(writes, Writes::Accepted | Writes::Refused) || matches!(is_started, Ok(Ok(_))) {
+        return None;
+    }
+    let there = old.name();
+    let text = format!(
+        "{there} does not answer, and an earlier return may have started Nexus there. It may take uploads that {} never gets",
+        ctx.standby_site()
+    );
+    Some(Doubt { name: Doubt::SECOND_WRITER.into(), text })
 }

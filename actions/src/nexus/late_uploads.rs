@@ -14,6 +14,7 @@ use understudy_clients::clock;
 use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::{FileInfo, NexusError};
+use understudy_core::note::UNCHANGING;
 use understudy_core::{Doubt, Note};
 
 use super::blobs::Searched;
@@ -34,9 +35,6 @@ const LIST: &str = "only-at-the-old-site.txt";
 /// The note of how far the search has come, which is written this often.
 const SEARCHED: Note<Searched> = json_note("searched");
 const NOTED_EVERY: Duration = Duration::from_secs(60);
-
-/// The note that the Nexus which is searched is read-only.
-pub(crate) const UNCHANGING: Note<bool> = Note::text("unchanging");
 
 /// What happens to the files that only the old site has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

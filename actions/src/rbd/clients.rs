@@ -85,7 +85,12 @@ pub(crate) async fn refuse_mapped(site: &Site<'_>, image: &ImageName) -> Result<
 
 async fn open(ctx: &Context, site: &Site<'_>) -> Result<Option<String>, StepError> {
     let images = &ctx.input.images;
-    let all = try_join_all(images.iter().map(|image| writers(site, image, true, None))).await?;
+    // The node on which the image was last seen to be mapped.
+    let node_ip = |image: &ImageName| {
+        let known = ctx.input.mappings.iter().find(|mapping| mapping.image == *image && !site.is_local);
+        ip_of(&known?.address)
+    };
+    let all = try_join_all(images.iter().map(|image| writers(site, image, true, node_ip(image)))).await?;
     Ok(images.iter().zip(all).find_map(|(image, writers)| Some(is_open(site, image, writers.first()?))))
 }
 
@@ -129,14 +134,17 @@ async fn writers(
         let at_copy = async { blocklist::opened(&other_site.rbd()?, std::slice::from_ref(image)).await };
         let at_copy = at_copy.await.unwrap_or_default();
         // After a cut link, rbd-mirror has only the copy open for a while, and the one program may be rbd-nbd.
-        let is_on_node =
-            |one: &Watcher| one.address.rsplit_once(':').map(|(ip, _)| ip.trim_matches(['[', ']'])) == node_ip;
+        let is_on_node = |one: &Watcher| ip_of(&one.address) == node_ip;
         others.retain(|one| {
             one.is_kernel() || node_ip.is_some() && is_on_node(one) || !at_copy.iter().any(|open| open.mirror)
         });
     }
     others.sort_by_key(|one| !one.is_kernel());
     Ok(others)
+}
+
+fn ip_of(address: &str) -> Option<&str> {
+    address.rsplit_once(':').map(|(ip, _)| ip.trim_matches(['[', ']']))
 }
 
 /// A mapping that the core remembers, and that may still write.

@@ -67,7 +67,8 @@ impl Site<'_> {
             if self.is_local { app } else { app.on_older_data() }.release(ctx).await?;
         }
         let state = if has_started || is_read_only { "takes writes again" } else { "is starting again" };
-        Ok(format!("Nexus at {} {state}", self.name()))
+        let site = self.name();
+        Ok(format!("Nexus at {site} {state}"))
     }
 
     /// Creates the resource from the copy that `stop` has kept. Returns whether Nexus was seen to have started.
@@ -112,7 +113,10 @@ impl Site<'_> {
         match self.stop_writes(ctx, Method::ReadOnly).await {
             Ok(verdict) => Ok(Some(verdict).filter(|verdict| matches!(verdict, Verdict::Confirmed(_)))),
             Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_))) => Err(error),
-            Err(error) => Ok(Some(Verdict::Unconfirmed(format!("Nexus at {}: {}", self.name(), error.with_causes())))),
+            Err(error) => {
+                let (site, why) = (self.name(), error.with_causes());
+                Ok(Some(Verdict::Unconfirmed(format!("Nexus at {site}: {why}"))))
+            }
         }
     }
 

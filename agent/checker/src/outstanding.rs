@@ -1,6 +1,6 @@
 //! Checks what the daemon does about the stops and read-only modes that it has left at the sites (X9).
 //!
-//! It follows them by the notes alone, apart from the core's own record. Start reading at [`Pair::check_outstanding`].
+//! It follows them by the notes alone, apart from the core's own record. Start reading at [`LeftStops::check`].
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,6 @@ use understudy_core::{Actor, DurablePair, Ending, Record, RunId, RunKind, Site, 
 
 use crate::context::Context;
 use crate::invariant::Invariant;
-use crate::pair::Pair;
 use crate::tally::Checked;
 
 /// The keys of the notes that announce a change which keeps a Nexus from taking writes.
@@ -35,17 +34,15 @@ impl LeftStops {
         self.by.clear();
         self.is_from_snapshot = false;
     }
-}
 
-impl Pair {
     /// Called with each record of the leader, before its other checks.
-    pub fn check_outstanding(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
-        let has_open_run = self.open_run().is_some();
-        let left = &mut self.left_stops;
+    ///
+    /// - `active`: the site that is active.
+    pub fn check(&mut self, context: &mut Context<'_>, record: &Record, active: Site, has_open_run: bool) -> Checked {
         match record {
             Record::RunStarted { run, .. } | Record::PreparationBegan { run, .. } => {
-                left.kind = run.kind;
-                let has_work = left.is_from_snapshot || !left.by.is_empty();
+                self.kind = run.kind;
+                let has_work = self.is_from_snapshot || !self.by.is_empty();
                 return context.rule(Invariant::X9, run.kind != RunKind::Restart || has_work, || {
                     format!("run {} starts a Nexus that the daemon has not left stopped or read-only", run.id)
                 });
@@ -53,25 +50,25 @@ impl Pair {
             Record::Noted { run, key, .. } | Record::RefenceNoted { run, key, .. }
                 if ANNOUNCEMENTS.contains(&key.as_str()) =>
             {
-                left.by.insert(run.clone());
+                self.by.insert(run.clone());
             }
             Record::Outcome {
                 run,
                 step: Step::Unfence | Step::RollBack | Step::StartUp,
                 result: StepResult::Done { .. },
                 ..
-            } if !left.kind.is_return() => drop(left.by.remove(run)),
-            Record::RunEnded { ending, .. } if left.kind == RunKind::Restart => {
+            } if !self.kind.is_return() => drop(self.by.remove(run)),
+            Record::RunEnded { ending, .. } if self.kind == RunKind::Restart => {
                 if !matches!(ending, Ending::Abandoned { by: Actor::Daemon, .. }) {
-                    left.clear();
+                    self.clear();
                 }
             }
             Record::WritesResumed { site, .. } => {
-                let is_stopping = has_open_run && left.kind.plan().planned;
+                let is_stopping = has_open_run && self.kind.plan().planned;
                 if *site == Site::Remote {
-                    left.clear();
+                    self.clear();
                 }
-                return context.rule(Invariant::X9, !is_stopping && *site == self.role.active_site(), || {
+                return context.rule(Invariant::X9, !is_stopping && *site == active, || {
                     "a stop was taken for undone while a run may stop that site, or while users are elsewhere".into()
                 });
             }

@@ -13,7 +13,8 @@ impl Pair {
     pub fn take(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
         self.check_next_record(context, record)?;
         if !self.follows {
-            self.check_outstanding(context, record)?;
+            let (active, has_open_run) = (self.role.active_site(), self.open_run().is_some());
+            self.left_stops.check(context, record, active, has_open_run)?;
         }
         match record {
             _ if self.follows && !record.is_observation() => self.take_as_follower(context, record),

@@ -189,6 +189,9 @@ fn a_return_is_still_stuck_at_its_route() {
     let run = state.durable(PairId(0)).unwrap().open_run().unwrap();
     assert!(run.kind.is_return() && run.is_done(Step::HandOver), "{run:?}");
     assert!(matches!(run.entry(Step::Route(0)).unwrap().status, StepStatus::Stuck { .. }), "{run:?}");
+    let outstanding = &state.durable(PairId(0)).unwrap().outstanding;
+    let clone = outstanding.local.clone.as_ref().unwrap();
+    assert!(outstanding.is_clone_restricted() && clone.point.is_some() && outstanding.removable_clone().is_none());
 }
 
 #[test]

@@ -123,7 +123,7 @@ impl Play<'_> {
             Act::OpenGate { gate: Gate::Witness } => sites.start_witness(),
             Act::RepairNode => sites.end_hang(),
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
-            // The advice names `init --apply` for a user that is gone.
+            // The advice names `init --renew` for a user that is gone.
             Act::CheckData | Act::CorrectPassword if sites.lacks_daemon_user() && names_init(pair) => {
                 sites.renew_account(sites.routed());
                 self.enter("understudy reload", pair, host).await
@@ -239,5 +239,5 @@ impl Play<'_> {
 }
 
 fn names_init(pair: &PairView) -> bool {
-    serde_json::json!(pair.protection).to_string().contains("init --apply")
+    serde_json::json!(pair.protection).to_string().contains("init --renew")
 }

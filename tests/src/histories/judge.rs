@@ -511,7 +511,11 @@ impl Judge {
         // The daemon deletes no data that it has said it keeps, or that no run in its journal has made (X9).
         if self.has_kept_image || self.has_lost_state {
             let is_nexus = |object: &Value| object["kind"] == "Pod" && !is_of_job(object);
-            ensure!(!world.b.kube.objects().iter().any(is_nexus), "left over: a pod at sh");
+            let is_known = pair.outstanding.removable_clone().is_some();
+            ensure!(
+                is_known || !world.b.kube.objects().iter().any(is_nexus),
+                "left over: a pod at sh that no run will remove"
+            );
             return Ok(());
         }
         let kinds =

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use understudy_core::{RecoveryPoint, RunKind, StepInput, StepResult};
+use understudy_core::{CloneState, Outstanding, OwnClone, RecoveryPoint, RunKind, StepInput, StepResult};
 
 use super::super::testing::{SECRET, Sites, password};
 use super::*;
@@ -62,20 +62,22 @@ async fn a_run_that_began_before_there_was_a_version_goes_on_with_the_files() {
 }
 
 #[tokio::test]
-async fn a_note_of_another_run_counts_only_where_its_clone_is_taken_back_or_kept() {
+async fn the_objects_of_another_run_count_only_where_its_clone_is_taken_back_or_kept() {
     let sites = Sites::new("");
-    let note = |of: &str| BTreeMap::from([(format!("{of}/exports"), "nexus-6 000001-x".to_owned())]);
-    for (kind, of, expected) in [
-        (RunKind::Return, "clone", Some("000001-x")),
-        (RunKind::Stay, "clone", Some("000001-x")),
-        (RunKind::Return, "fence", None),
-        (RunKind::Failover, "fence", None),
-        (RunKind::Takeover, "clone", None),
+    let mut outstanding = Outstanding::default();
+    let clone = OwnClone::of_run("nexus-6".into(), CloneState::Released);
+    outstanding.local.clone = Some(OwnClone { exports: Some("000001-x".into()), ..clone });
+    let notes = BTreeMap::from([("fence/exports".to_owned(), "nexus-6 000002-x".to_owned())]);
+    for (kind, expected) in [
+        (RunKind::Return, Some("000001-x")),
+        (RunKind::Stay, Some("000001-x")),
+        (RunKind::Failover, None),
+        (RunKind::Takeover, None),
     ] {
         let (ctx, _) = sites.step(Step::Release);
-        let input = StepInput { kind, notes: note(of), ..(*ctx.input).clone() };
+        let input = StepInput { kind, notes: notes.clone(), outstanding: outstanding.clone(), ..(*ctx.input).clone() };
 
-        assert_eq!(noted(&Context { input: Arc::new(input), ..ctx }).unwrap().as_deref(), expected, "{kind:?} {of}");
+        assert_eq!(noted(&Context { input: Arc::new(input), ..ctx }).unwrap().as_deref(), expected, "{kind:?}");
     }
 }
 

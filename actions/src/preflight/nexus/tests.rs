@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use understudy_config::{CheckResult, Severity};
-use understudy_core::{Failure, FenceOutcome, Finding, RunKind, Step};
+use understudy_core::{AtSite, Failure, FenceOutcome, Finding, Restriction, RunKind, Step, StopPurpose};
 
 use crate::nexus::second_instance::tests::{layout, pod};
 use crate::steps::fence;
@@ -34,8 +34,14 @@ async fn the_fence_makes_nexus_read_only_where_it_can_and_stops_it_elsewhere_and
 
             assert!(matches!(outcome, FenceOutcome::Confirmed { .. }), "{kind:?} {server}: {outcome:?}");
             assert_eq!((site.nexus.inside().frozen.is_some(), site.shelf.at(NEXUS).is_some()), (has_mode, has_mode));
+            let mut ctx = site.context(kind, Step::Unfence);
+            let input = std::sync::Arc::make_mut(&mut ctx.input);
+            let purpose = if kind.is_switchover() { StopPurpose::Switchover } else { StopPurpose::Fence };
+            let noted = |key| input.notes.contains_key(key).then(|| Restriction { by: input.run.clone(), purpose });
+            let (read_only, stopped) = (noted("fence/frozen"), noted("fence/deleted"));
+            input.outstanding.remote = AtSite { read_only, stopped, ..AtSite::default() };
             for _ in 0..2 {
-                fence::unfence::run(&site.context(kind, Step::Unfence)).await.unwrap();
+                fence::unfence::run(&ctx).await.unwrap();
             }
             assert_eq!(site.nexus.inside().frozen, None);
             assert_eq!(site.shelf.at(NEXUS).unwrap()["spec"], json!({ "externalURL": "http://nexus" }));

@@ -4,15 +4,15 @@
 //! If Nexus there does not answer or refuses the login, the step waits for an operator, who may repair that or accept it: the step
 //! `preserve` keeps a snapshot of everything. Start reading at [`run`].
 
-use understudy_core::note::{COPY_UPLOADS, WAITS};
-use understudy_core::{ImageMark, Note, RecoveryPoint, Step};
+use understudy_core::note::{COPY_UPLOADS, UNCHANGING, WAITS};
+use understudy_core::{ImageMark, Note, RecoveryPoint, Step, Writes};
 
 use super::sites::{Of, ReturnSites};
 use super::users;
 use crate::clones::origin::Origin;
 use crate::clones::serving;
 use crate::context::verdict::Verdict;
-use crate::nexus::late_uploads::{self, Carry, UNCHANGING};
+use crate::nexus::late_uploads::{self, Carry};
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
 use crate::workload::writes::Method;
@@ -32,7 +32,13 @@ pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
 /// [`StepError::Transient`] if a site stops answering.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
-    serving::resume_uploads(ctx).await?;
+    // An earlier return may have left the old site taking uploads in place of the clone.
+    if ctx.local().is_to_be_resumed(ctx) && ctx.remote().writes().await == Writes::Accepted {
+        ctx.remote().fence_by_read_only(ctx).await?;
+    }
+    if let Some(doubted) = serving::resume_uploads(ctx).await? {
+        return Ok(doubted);
+    }
     let sites = ReturnSites::of(ctx).await?;
     let there = sites.there.name();
     let of_image = sites.there.rbd()?.snapshots(&sites.image).await?;

@@ -94,8 +94,9 @@ async fn confirm_unchanged(
     app: &App<'_>,
     frozen: Option<&str>,
 ) -> Result<(), StepError> {
+    let here = sites.here.name();
     if frozen.is_some() && !is_frozen_for(app, frozen).await? {
-        return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
+        return Err(StepError::transient(format!("the read-only mode was released at {here}")));
     }
     let (stopped, closed) = tokio::join!(sites.there.confirm_stopped(), clients::confirm_closed(ctx, &sites.there));
     stopped.and(closed)

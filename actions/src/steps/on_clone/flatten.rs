@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use understudy_clients::rbd::blocks::Detail;
 use understudy_clients::rbd::percent_done;
 use understudy_clients::rbd_diff::total;
-use understudy_core::{Doubt, ImageName, Writes};
+use understudy_core::ImageName;
 
 use crate::clones::{CloneRef, cli, serving};
 use crate::context::estimate::Estimate;
@@ -23,7 +23,6 @@ use crate::manifests::bundle::Bundle;
 use crate::rbd::pool_space::Needs;
 use crate::rbd::transfer::Scan;
 use crate::rbd::{held, marks, snapshots};
-use crate::workload::stop::GIVE_UP;
 use crate::{Context, Gatekeeper, StepDone, StepError};
 
 /// For one percent of the image. That of a terabyte takes a minute (measured: 6 s for each GiB).
@@ -41,10 +40,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let clone = clone(ctx).await?;
     let image = clone.image()?;
     let bundle = clone.bundle(ctx)?;
-    if let Some(doubt) = second_writer(ctx).await {
-        return Ok(StepDone { doubts: vec![doubt], ..StepDone::default() });
+    if let Some(doubted) = serving::resume_uploads(ctx).await? {
+        return Ok(doubted);
     }
-    serving::resume_uploads(ctx).await?;
     // A refusal must leave the snapshots, or a return would have to copy all data.
     let needs = room_for(ctx, image).await?;
     // `reprotect` at the other site needs it, to find the uploads that only that site has.
@@ -56,27 +54,6 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     needs.watch(Box::pin(copy(ctx, image, &bundle))).await?;
     held::release_or_warn(ctx, &ctx.local(), false).await?;
     Ok(StepDone::with_detail(format!("{image} no longer depends on another image")))
-}
-
-/// A return that has stopped uploads here may have started Nexus at the old site. If that site cannot be read, it cannot be fenced
-/// either, so an operator must accept that both sites may take uploads (S6).
-async fn second_writer(ctx: &Context) -> Option<Doubt> {
-    let is_accepted = ctx.input.accepted_doubts.iter().any(|name| name == Doubt::SECOND_WRITER);
-    if is_accepted || !ctx.local().is_to_be_resumed(ctx) {
-        return None;
-    }
-    let old = ctx.remote();
-    let (writes, is_started) = tokio::join!(old.writes(), timeout(GIVE_UP, old.is_started()));
-    // The standing fence deals with a Nexus that answers, and with one whose API server does.
-    if matches!(writes, Writes::Accepted | Writes::Refused) || matches!(is_started, Ok(Ok(_))) {
-        return None;
-    }
-    let there = old.name();
-    let text = format!(
-        "{there} does not answer, and an earlier return may have started Nexus there. It may take uploads that {} never gets",
-        ctx.standby_site()
-    );
-    Some(Doubt { name: Doubt::SECOND_WRITER.into(), text })
 }
 
 /// What the copy needs, once the pool is known to have that.

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use understudy_core::{Failure, RunKind, Step, StepInput};
+use understudy_core::{CloneState, Failure, OwnClone, RunKind, Step, StepInput};
 
 use super::*;
 use crate::Context;
@@ -541,9 +541,8 @@ async fn what_an_earlier_run_has_left_goes_unless_its_image_is_needed() {
         let site = Site::new();
         clone::run(&site.context(Step::Clone)).await.unwrap();
         let mut ctx = site.context(Step::Restore);
-        let notes = &mut Arc::make_mut(&mut ctx.input).notes;
-        notes.extend(keeps.then(|| ("keep-image".to_owned(), "true".to_owned())));
-        *notes = notes.iter().map(|(key, value)| (format!("leftover/{key}"), value.clone())).collect();
+        let made = OwnClone::noted(ctx.notes(), Step::Clone).unwrap();
+        leave(&mut ctx, OwnClone { state: if keeps { CloneState::Retired } else { CloneState::Prepared }, ..made });
 
         removal::leftover(&ctx).await.unwrap();
 
@@ -632,12 +631,18 @@ async fn the_volume_of_a_clone_that_was_set_aside_stays_after_it_has_become_the_
     volume["spec"]["csi"]["volumeAttributes"]["imageName"] = json!("data");
     site.shelf.put(NEW_VOLUME, volume);
     let mut ctx = site.context(Step::Restore);
-    let notes = [("leftover/clone/run", "nexus-7-failover"), ("leftover/keep-image", "true")];
-    Arc::make_mut(&mut ctx.input).notes = notes.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+    leave(&mut ctx, OwnClone::of_run("nexus-7-failover".into(), CloneState::Retired));
     assert!(serving::at_claim(&ctx).await.unwrap().is_none());
 
     removal::leftover(&ctx).await.unwrap();
 
     assert_eq!(site.shelf.at(CLAIM), None);
     assert_eq!(site.shelf.at(NEW_VOLUME).unwrap()["spec"]["persistentVolumeReclaimPolicy"], "Retain");
+}
+
+/// Makes `ctx` that of the next run, for which `clone` is left over.
+fn leave(ctx: &mut Context, clone: OwnClone) {
+    let input = Arc::make_mut(&mut ctx.input);
+    (input.run, input.outstanding.local.clone) = ("nexus-8".into(), Some(clone));
+    input.notes.clear();
 }

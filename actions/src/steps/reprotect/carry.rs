@@ -1,6 +1,7 @@
 //! Step `carry` of a reprotect: copies the uploads that only this site has to the active one. Start reading at [`run`].
 
 use jiff::tz::Offset;
+use understudy_core::note::UNCHANGING;
 use understudy_core::{ImageName, KeepOlder, RecoveryPoint, Step};
 
 use super::{HERE, THERE, carry_mode, image_there, isolated, standby};
@@ -62,7 +63,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
     }
     if app.frozen_reason().await.is_ok_and(|reason| reason.is_some()) {
-        ctx.note(late_uploads::UNCHANGING, &true).await?;
+        ctx.note(UNCHANGING, &true).await?;
     }
     app.copy_late_uploads(ctx, &ctx.remote(), diverged, mode).await
 }

@@ -3,6 +3,7 @@
 mod broken_approval;
 mod broken_between_runs;
 mod broken_copies;
+mod broken_outstanding;
 mod broken_restore;
 mod broken_run;
 mod broken_witness;

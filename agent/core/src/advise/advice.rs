@@ -50,7 +50,7 @@ impl Advice {
     }
 
     /// The text also names `offer`.
-    pub(super) fn or(mut self, offer: Offer) -> Self {
+    pub(super) fn also_naming(mut self, offer: Offer) -> Self {
         self.alternatives.push(offer);
         self
     }

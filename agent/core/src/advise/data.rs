@@ -165,7 +165,7 @@ pub(super) fn deleted(situation: &Situation<'_>) -> Advice {
         let declare = commands::declare(situation, Site::Local);
         let text =
             format!("{text}. The clone {} may have newer data: `{}` goes on with it", clone.image, declare.command);
-        return Advice::run(force, text).or(declare).named("deleted");
+        return Advice::run(force, text).also_naming(declare).named("deleted");
     }
     Advice::run(force, text).named("deleted")
 }

@@ -122,7 +122,11 @@ fn ask(situation: &Situation<'_>) -> Advice {
         "Find out at which site users have worked last, then run `{local}` or `{remote}`. The daemon cannot tell that. Uploads that only \
          the other site has stay on its image"
     );
-    Advice::by_hand(Act::FindActiveSite, text).or(here).or(there).see(commands::status(situation)).named("unsettled")
+    Advice::by_hand(Act::FindActiveSite, text)
+        .also_naming(here)
+        .also_naming(there)
+        .see(commands::status(situation))
+        .named("unsettled")
 }
 
 fn go_on_at(situation: &Situation<'_>, site: Site) -> Advice {

@@ -47,7 +47,7 @@ pub(super) fn past_step(situation: &Situation<'_>, at: &StuckStep) -> Advice {
                 situation.name(Site::Local),
                 retry.command
             );
-            Advice::run(offer, text).or(retry).named(", down")
+            Advice::run(offer, text).also_naming(retry).named(", down")
         }
         _ => advice,
     }

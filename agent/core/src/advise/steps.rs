@@ -62,7 +62,7 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
                  before its policy. If you do not need those files, `{}` goes on",
                 offer.command, accept.command
             );
-            Advice::run(offer, text).or(accept)
+            Advice::run(offer, text).also_naming(accept)
         }
         StuckCause::Damage { has_other_way: true } => {
             let offer = abandon(id, "the-copy-is-damaged");
@@ -86,20 +86,20 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
                 "Fix the cause that the step names, then retry. Or route users to {site} by hand, and run `{}`",
                 skip.command
             );
-            Advice::run(again, text).or(skip)
+            Advice::run(again, text).also_naming(skip)
         }
         StuckCause::Failed { may_skip: true, .. } => {
             let text = format!(
                 "Fix the cause that the step names, then retry. Or do its work by hand, and run `{}`",
                 skip.command
             );
-            Advice::run(again, text).or(skip)
+            Advice::run(again, text).also_naming(skip)
         }
         StuckCause::Failed { may_skip: false, may_cancel: true } => {
             let text = format!(
                 "Fix the cause that the step names, then retry. `understudy abandon {id} --reason stuck` cancels the run instead"
             );
-            Advice::run(again, text).or(abandon(id, "stuck"))
+            Advice::run(again, text).also_naming(abandon(id, "stuck"))
         }
         StuckCause::Failed { may_skip: false, may_cancel: false } => {
             Advice::run(again, "Fix the cause that the step names, then retry")

@@ -85,15 +85,15 @@ pub(super) fn without_fence(situation: &Situation<'_>) -> Advice {
             Advice::choose(switch(situation, Site::Local), go_on_there, text).named(", routed there")
         }
         (None, false, Some(false)) if let Some(advice) = returns::finish(situation) => advice,
-        (None, false, Some(false)) => causes::start_here(situation).named(", stopped here"),
-        // The probes do not show yet whether that return has stopped Nexus here.
-        (None, false, _) if has_stopped_uploads && intent.activity == Activity::Idle && situation.data.is_unread => {
-            Advice::wait_for_sites().named(", unread")
-        }
         // To stop that Nexus by hand would keep the return from copying its last uploads.
         (None, false, _) if intent.is_returning && intent.is_running() && !intent.is_paused && !intent.is_cancelled => {
             let text = format!("Wait: the open return copies the last uploads of {remote}, and then stops Nexus there");
             Advice::wait(Until::RunEnds, text).named(", moving")
+        }
+        (None, false, Some(false)) => causes::start_here(situation).named(", stopped here"),
+        // The probes do not show yet whether that return has stopped Nexus here.
+        (None, false, _) if has_stopped_uploads && intent.activity == Activity::Idle && situation.data.is_unread => {
+            Advice::wait_for_sites().named(", unread")
         }
         (None, false, Some(true) | None) if situation.rules.plan.reads_sites && situation.route.site.is_none() => {
             let text = format!(

@@ -90,8 +90,7 @@ fn stopped_uploads(pair: &Facts<'_>) -> Option<StoppedUploads> {
 }
 
 fn current_activity(pair: &Facts<'_>) -> Activity {
-    let is_held_back =
-        pair.durable.pause.is_some() && pair.durable.outstanding.needs_restart() && pair.watch.hold.is_none();
+    let is_held_back = pair.durable.pause.is_some() && pair.durable.needs_restart() && pair.watch.hold.is_none();
     match pair.durable.open_run() {
         Some(run) if run.is_moving() => Activity::Moving,
         Some(run) if run.kind.is_restore() => Activity::Restoring,

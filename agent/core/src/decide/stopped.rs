@@ -23,10 +23,10 @@ const UNMEASURED_START: Duration = Duration::from_secs(300);
 /// Whether a run has left Nexus at the other site stopped or read-only, and a restart could undo that.
 pub(super) fn can_restart(pair: &Facts<'_>) -> bool {
     let outstanding = &pair.durable.outstanding;
-    let swaps_back = outstanding.remote.demoted.as_ref().is_some_and(|one| one.undo == DemotionUndo::SwapBack);
+    let swaps_back = outstanding.remote.demoted.as_ref().is_some_and(|one| one.awaits(DemotionUndo::SwapBack));
     // A failover has promoted the image here since the other one was demoted, so this site may have newer data.
     let is_superseded = pair.is_sole_primary() && !swaps_back;
-    outstanding.needs_restart() && !is_superseded
+    pair.durable.needs_restart() && !is_superseded
 }
 
 /// Whether a reading shows that the site answers, that its image has no mark, and that users are not routed here (X9).

@@ -6,7 +6,7 @@ use super::facts::Facts;
 use super::observations::Observations;
 use super::signal::Signal;
 use super::watch::WatchState;
-use crate::model::note::FROZEN;
+use crate::model::note::{FROZEN, UNCHANGING};
 use crate::model::{
     Domain, Notes, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, StepStatus, Writers, Writes, signed,
 };
@@ -161,10 +161,13 @@ fn note_two_primaries(pair: &mut Effects<'_>, both: bool) {
 
 /// Whether `run` starts and stops Nexus at the old site itself. `carry` may start it, and leaves it to the fence once it is read-only.
 fn controls_old_site(run: &Run, is_paused: bool) -> bool {
+    let notes = Notes::of(&run.notes);
+    // Earlier releases wrote only the second note.
+    let is_read_only = notes.has(Step::Carry, &UNCHANGING) || notes.has(Step::Carry, &FROZEN);
     let starts_it = matches!(
         run.entry(Step::Carry).map(|entry| &entry.status),
         Some(StepStatus::Running { .. } | StepStatus::Waiting { .. })
-    ) && !Notes::of(&run.notes).has(Step::Carry, &FROZEN);
+    ) && !is_read_only;
     let keeps_it_stopped = run.was_begun(Step::Preserve) && run.stuck().next().is_none();
     // A run that waits for an operator would not notice a Nexus that takes writes.
     let is_in_charge = (starts_it || keeps_it_stopped) && !is_paused;

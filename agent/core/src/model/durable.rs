@@ -14,7 +14,7 @@ use super::fence::OldSite;
 use super::legacy::{self, OlderNotes};
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
-use super::outstanding::Outstanding;
+use super::outstanding::{Outstanding, StopPurpose};
 use super::recovery::RecoveryPoint;
 use super::recovery_points::{History, Pin};
 use super::role::{Leadership, Pause, Role};
@@ -153,6 +153,20 @@ pub struct DurablePair {
     /// The number of the last record of another replica that this state includes.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub copied: u64,
+}
+
+impl DurablePair {
+    /// Whether the other site is the active one, and a run has left its Nexus stopped or read-only. What a return has stopped there does
+    /// not count: its image may be partly overwritten.
+    pub fn needs_restart(&self) -> bool {
+        self.role == Role::AtRemote
+            && self.outstanding.remote.restrictions().any(|one| one.purpose != StopPurpose::Overwrite)
+    }
+
+    /// The run that has not ended yet, if any.
+    pub fn open_run(&self) -> Option<&Run> {
+        self.run.as_ref().filter(|run| !run.has_ended())
+    }
 }
 
 impl Serialize for DurablePair {

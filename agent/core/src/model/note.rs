@@ -84,6 +84,8 @@ pub const CHECKED: Note<bool> = Note::text("checked");
 pub const STORAGE_LOST: Note<String> = Note::text("storage-lost");
 /// Of `fence`: that run has read that the resource of Nexus is deleted, although its pod or its volume may stay.
 pub const TOLD_TO_STOP: Note<String> = Note::text("told-to-stop");
+/// Of `carry`: the Nexus that it searches is read-only.
+pub const UNCHANGING: Note<bool> = Note::text("unchanging");
 /// Of `fence`: it demotes the images of this site.
 pub const DEMOTED: Note<String> = Note::text("demoted");
 /// Of `fence`: the grace period of the pod that it stops gracefully, in seconds. It is one of the [`WAITS`].

@@ -126,6 +126,9 @@ pub struct Demoted {
     pub images: Vec<ImageName>,
     /// How the demotion can be undone.
     pub undo: DemotionUndo,
+    /// The run that may have given newer data to the other site since. No later run may promote the images then (S7).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub superseded_by: Option<RunId>,
 }
 
 /// How the daemon can make demoted images primary again.
@@ -136,7 +139,7 @@ pub enum DemotionUndo {
     Promote,
     /// It demotes their copies first, which the same move has promoted.
     SwapBack,
-    /// It must not: a fence has demoted them, or the other site may have newer data by now (S7).
+    /// It must not: a fence has demoted them (S7).
     Never,
 }
 
@@ -186,11 +189,6 @@ impl Outstanding {
         self.removable_clone().filter(|clone| clone.made_by != *run)
     }
 
-    /// Whether a restart has something to undo at the other site. What a return has stopped there is not its business.
-    pub fn needs_restart(&self) -> bool {
-        self.remote.restrictions().any(|one| one.purpose != StopPurpose::Overwrite)
-    }
-
     /// Whether a return has stopped uploads to the clone at this site.
     pub fn is_clone_restricted(&self) -> bool {
         self.local.restrictions().any(|one| one.purpose == StopPurpose::HandOver)
@@ -223,18 +221,22 @@ impl Outstanding {
     /// How the step `roll-back` of this run makes the images of its source site primary again; none if it must leave them alone.
     pub fn demotion_to_undo(&self, kind: RunKind, run: &RunId) -> Option<DemotionUndo> {
         let demoted = self.at(source_of(kind)).demoted.as_ref()?;
-        match demoted.undo {
-            // A move that is cancelled at its route switch still knows that no user has reached its destination.
-            DemotionUndo::Never if demoted.by == *run && kind.swaps_roles() => Some(DemotionUndo::SwapBack),
-            DemotionUndo::Never => None,
-            undo => (demoted.by == *run || kind == RunKind::Restart).then_some(undo),
-        }
+        // A move that is cancelled at its route switch still knows that no user has reached its destination.
+        let is_ours = demoted.by == *run || kind == RunKind::Restart && demoted.superseded_by.is_none();
+        (is_ours && demoted.undo != DemotionUndo::Never).then_some(demoted.undo)
     }
 }
 
 /// The site that a run of this kind takes the service from.
 fn source_of(kind: RunKind) -> Site {
     if kind.is_return() { Site::Local } else { Site::Remote }
+}
+
+impl Demoted {
+    /// Whether a restart would undo it in this way.
+    pub(crate) fn awaits(&self, undo: DemotionUndo) -> bool {
+        self.undo == undo && self.superseded_by.is_none()
+    }
 }
 
 impl AtSite {

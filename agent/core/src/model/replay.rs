@@ -569,11 +569,6 @@ impl DurablePair {
         self.comparisons.get(image).is_some_and(|known| !known.differing.is_empty())
     }
 
-    /// The run that has not ended yet, if any.
-    pub fn open_run(&self) -> Option<&Run> {
-        self.run.as_ref().filter(|run| !run.has_ended())
-    }
-
     /// Whether users are served from a clone at this site, so that a return is still possible. The last run counts only
     /// until the claim was read (X9).
     pub fn runs_on_a_clone(&self) -> bool {

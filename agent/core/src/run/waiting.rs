@@ -64,8 +64,8 @@ impl RunState {
         }
     }
 
-    /// Pages if a run has waited for another pair's run for longer than a step may take. That run may be paused for
-    /// days.
+    /// Pages if a run has waited for another pair's run for longer than a step may take. That run's promotion may
+    /// hang for days.
     fn report_held_up(&mut self, pair: &mut Effects<'_>) {
         let waits = pair.durable.open_run().filter(|_| pair.durable.pause.is_none());
         let Some((run, (step, other))) = waits.and_then(|run| Some((run, held_up_by(pair, run)?))) else {

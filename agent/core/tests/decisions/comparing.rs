@@ -238,6 +238,19 @@ fn an_interrupted_copy_is_trusted_only_after_all_of_it_was_compared_anew() {
     assert_eq!(world.view().copies_in_doubt, []);
 }
 
+#[test]
+fn a_first_round_that_never_ends_opens_an_alert() {
+    let mut policy = cloning();
+    policy.pairs[0].plan.compare = Some(ComparePolicy { within: Duration::from_secs(600) });
+    let mut world = World::with_a_point(policy);
+
+    world.run(500);
+    let is_early = is_open(&world, Problem::FailingComparison);
+    world.run(400);
+
+    assert!(!is_early && is_open(&world, Problem::FailingComparison));
+}
+
 fn comparing(mut policy: Policy) -> Policy {
     policy.pairs[0].plan.compare = Some(ComparePolicy { within: Duration::from_secs(7 * 24 * 3600) });
     policy

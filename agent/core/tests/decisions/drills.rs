@@ -307,7 +307,7 @@ fn a_manual_drill_yields_to_an_offered_failover_unless_it_was_started_in_the_out
             world.sees.web = DOWN;
             crate::causes::show(&mut world, &HealthReading::default(), 20);
         }
-        world.command(drill()).expect("the standby is well");
+        world.command(drill()).expect("the standby is healthy");
         world.sees.web = DOWN;
 
         crate::causes::show(&mut world, &HealthReading::default(), 20);

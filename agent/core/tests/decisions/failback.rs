@@ -1,6 +1,5 @@
 //! A return from a clone: its order of steps, the role, and what an outage does to a run that only cleans up.
 
-use understudy_core::CloneState;
 use understudy_core::*;
 
 use crate::common::*;

@@ -29,6 +29,7 @@ mod moved;
 mod never_silent;
 mod observe;
 mod on_clone;
+mod outstanding;
 mod overlap;
 mod planned;
 mod points;

@@ -65,10 +65,11 @@ fn a_service_that_stays_can_no_longer_return() {
 }
 
 #[test]
-fn a_return_knows_what_clone_and_fence_have_noted_and_nothing_else() {
+fn a_return_inherits_only_the_evidence_of_the_fence() {
     let mut world = World::with_a_point(cloning());
     world.command(switchover(None)).expect("both sites are up");
     world.note(Step::Fence, "it", "x");
+    world.note(Step::Fence, "frozen", "x");
     world.confirm_fence();
     for step in [Step::Clone, Step::Verify] {
         world.play_until(Some(step));
@@ -78,7 +79,7 @@ fn a_return_knows_what_clone_and_fence_have_noted_and_nothing_else() {
 
     world.command(return_command()).expect("it runs on a clone");
 
-    assert_eq!(world.run_state().notes.into_keys().collect::<Vec<_>>(), ["clone/it", "fence/it"]);
+    assert_eq!(world.run_state().notes.into_keys().collect::<Vec<_>>(), ["fence/it"]);
 }
 
 #[test]

@@ -200,14 +200,13 @@ fn a_pair_stops_the_mirror_again_if_another_pair_has_restored_it() {
 }
 
 #[test]
-fn a_run_that_waits_for_a_paused_pair_is_reported_once_and_names_it() {
+fn a_run_that_waits_for_the_promotion_of_another_pair_is_reported_once_and_names_it() {
     for stops in [false, true] {
         let mut two = Two::failing_over();
         two.play(PAIR, UNTIL_QUIESCE);
         two.play(OTHER, UNTIL_QUIESCE);
         two.play(OTHER, &[Step::Quiesce]);
-        let pause = OperatorCommand::Pause { for_ms: None, reason: "wait".into() };
-        two.event(Event::Commanded { pair: OTHER, by: "anna".into(), command: pause, ticket: Ticket(2) });
+        two.run(5, DEAD);
         if stops {
             two.play(PAIR, &[Step::Quiesce]);
             let run = two.state.durable(PAIR).and_then(|durable| durable.run.clone()).expect("it runs").id;
@@ -231,6 +230,23 @@ fn a_run_that_waits_for_a_paused_pair_is_reported_once_and_names_it() {
             "{stops}: {told:?}"
         );
     }
+}
+
+#[test]
+fn a_pair_that_is_paused_before_its_promotion_keeps_no_other_from_restoring_the_mirror() {
+    let mut two = Two::failing_over();
+    two.play(PAIR, UNTIL_QUIESCE);
+    two.play(OTHER, UNTIL_QUIESCE);
+    let pause = OperatorCommand::Pause { for_ms: None, reason: "wait".into() };
+    two.event(Event::Commanded { pair: OTHER, by: "anna".into(), command: pause, ticket: Ticket(2) });
+    two.play(OTHER, &[Step::Quiesce]);
+
+    two.play(PAIR, UNTIL_PROMOTE);
+    two.play(PAIR, &[Step::UndoPoint]);
+    two.run(5, DEAD);
+
+    let run = |pair| two.state.durable(pair).and_then(|durable| durable.run.clone()).expect("it runs");
+    assert!(run(PAIR).was_begun(Step::MirrorBack) && !run(OTHER).was_begun(Step::Promote));
 }
 
 #[test]

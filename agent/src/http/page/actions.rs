@@ -132,6 +132,10 @@ impl Action {
             Self::Force | Self::LiftDenial => advised(pair).and_then(Self::of_order) == Some(self),
             Self::AcceptDoubts => !doubts(pair).is_empty() && Self::Retry.is_offered(pair),
             Self::Abandon => is_allowed() && open_run(pair).is_some_and(|run| !run.is_preparing()),
+            // A daemon that has not read the sites yet accepts these, in case it has lost its journal.
+            Self::Return | Self::Stay if pair.role == Role::AtRemote => {
+                advised(pair).and_then(Self::of_order) == Some(self)
+            }
             Self::Return => is_allowed() && !matches!(advised(pair), Some(OperatorCommand::Stay { .. })),
             Self::Pause => is_allowed() && pair.pause.is_none(),
             Self::Silence => is_allowed() && pair.silence.is_none(),

@@ -7,6 +7,7 @@ use crate::http::bodies::Status;
 use crate::i18n::Language;
 use crate::samples::{entries, failover, protection, request, run, run_id, view};
 use crate::store::period::{DAY_MS, Day, Recent};
+use understudy_core::OperatorCommand;
 
 /// What somebody says to become part of the page, or to look like another line of it.
 const FORGED: &str = "</p><script>alert(1)</script>\" onload=\"x\u{202e}";
@@ -165,6 +166,7 @@ fn after_a_failover_the_state_the_result_and_the_next_step_come_first_and_the_si
     let status = status(|pair| {
         (pair.role, pair.run, pair.hold) = (stored.role, stored.run, None);
         crate::samples::on_clone(pair);
+        pair.allowed.push(OperatorCommand::Stay { reason: "test".into() });
     });
 
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
@@ -220,21 +222,21 @@ fn an_outage_colours_today_before_the_journal_was_read_again() {
 }
 
 #[test]
-fn a_pair_offers_only_the_actions_that_fit_its_state() {
+fn a_pair_offers_the_commands_that_the_core_allows_unless_they_change_nothing() {
     let offered = |change: fn(&mut PairView)| {
         Action::offered(&status(change).view.pairs[0]).map(Action::name).collect::<Vec<_>>().join(" ")
     };
-    fn stuck_at(pair: &mut PairView, step: understudy_core::Step) {
-        let mut run = run();
-        let entry = run.steps.iter_mut().find(|entry| entry.step == step).unwrap();
-        entry.status = StepStatus::Stuck { since: run.started, attempt: 1, message: "no".into() };
-        pair.run = Some(run);
+    fn paused(pair: &mut PairView) {
+        pair.pause = Some(understudy_core::Pause { by: "anna".into(), reason: "test".into(), until_wall_ms: None });
+        pair.allowed.push(OperatorCommand::Resume);
     }
 
-    assert_eq!(offered(|pair| pair.purpose = understudy_core::Purpose::Watch), "silence");
-    assert_eq!(offered(|pair| pair.verdict = understudy_core::Verdict::Up), "switchover pause silence");
-    assert_eq!(offered(|pair| stuck_at(pair, understudy_core::Step::Route(0))), "retry skip abandon pause silence");
-    assert_eq!(offered(|pair| stuck_at(pair, understudy_core::Step::Promote)), "retry abandon pause silence");
+    assert_eq!(offered(|pair| pair.allowed.clear()), "");
+    assert_eq!(
+        offered(|pair| pair.allowed.push(OperatorCommand::Drill { reason: "test".into() })),
+        "drill pause silence"
+    );
+    assert_eq!(offered(paused), "resume silence");
 }
 
 #[test]
@@ -245,6 +247,19 @@ fn a_point_is_restored_only_with_a_typed_loss_and_in_an_outage_it_can_only_be_ch
         let names = ["use-point", "pin", "unpin", "inspect", "recover", "restore"].into_iter();
         names.filter(|name| Action::named(pair, &format!("{name}-{}", oldest.taken_ms)).is_some()).collect::<Vec<_>>()
     };
+    let reason = || "test".to_owned();
+    pair.allowed = vec![
+        OperatorCommand::Pin { reason: reason(), point: oldest, pinned: true },
+        OperatorCommand::Pin { reason: reason(), point: oldest, pinned: false },
+        OperatorCommand::Inspect {
+            reason: reason(),
+            snapshot: oldest.to_string(),
+            for_ms: 1,
+            recover: None,
+            dry_run: false,
+        },
+        OperatorCommand::Restore { reason: reason(), point: oldest, accept_loss_ms: None, no_check: false },
+    ];
     assert_eq!(offered(&pair), ["unpin", "inspect", "recover", "restore"]);
 
     let restore = Action::named(&pair, &format!("restore-{}", oldest.taken_ms)).unwrap();
@@ -253,6 +268,8 @@ fn a_point_is_restored_only_with_a_typed_loss_and_in_an_outage_it_can_only_be_ch
     assert_eq!(accepted["accept_loss_ms"], 9_000_000);
 
     (pair.verdict, pair.hold) = (understudy_core::Verdict::SiteDown, view().pairs[0].hold);
+    let points = pair.history.iter().flat_map(|history| &history.points);
+    pair.allowed = points.map(|one| OperatorCommand::UsePoint { reason: reason(), point: one.point }).collect();
     assert_eq!(offered(&pair), ["use-point"]);
 
     pair.history.as_mut().unwrap().chosen = None;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use super::texts::has_left_restricted;
 use crate::model::actor::Actor;
 use crate::model::names::RunId;
 use crate::model::note::{self, Notes};
@@ -20,7 +21,7 @@ const LEFTOVER: &str = "leftover/";
 
 /// The maps of notes that an earlier release kept between runs, by `STEP/KEY`.
 #[derive(Deserialize)]
-pub(in crate::model) struct OlderNotes {
+pub(crate) struct OlderNotes {
     /// Of a run that ended without removing its clone.
     #[serde(default)]
     leftover: BTreeMap<String, String>,
@@ -33,7 +34,7 @@ impl OlderNotes {
     /// What is outstanding in a state with these maps.
     ///
     /// - `fence_notes`: the notes of all fences since the other site was last up.
-    pub(in crate::model) fn outstanding(
+    pub(crate) fn outstanding(
         &self,
         role: &Role,
         run: Option<&Run>,
@@ -67,7 +68,7 @@ impl OlderNotes {
     }
 
     /// The clone of an earlier run that `run` has removed.
-    pub(in crate::model) fn removed_clone(&self, run: &Run) -> Option<RunId> {
+    pub(crate) fn removed_clone(&self, run: &Run) -> Option<RunId> {
         let made_by = run.notes.get(&format!("{LEFTOVER}{}", note::MADE_BY.key_of(Step::Clone)))?;
         let has_own_clone = run.noted(Step::Clone, &note::MADE_BY).is_some_and(|maker| maker == run.id.as_str());
         (self.leftover.is_empty() || has_own_clone).then(|| made_by.as_str().into())
@@ -96,7 +97,7 @@ impl OlderNotes {
             let is_promoted = notes.has(Step::CleanPromote, &note::BEGUN);
             let undo = if is_promoted { DemotionUndo::SwapBack } else { DemotionUndo::Promote };
             let images = last.evidence.points.iter().map(|point| point.image.clone()).collect();
-            site.demoted = Some(Demoted { by: unknown(), images, undo });
+            site.demoted = Some(Demoted { by: unknown(), images, undo, superseded_by: None });
         }
         if notes.has(Step::ShutDown, &note::DELETED) {
             site.stopped = restriction(StopPurpose::Restore);
@@ -118,7 +119,7 @@ impl OlderNotes {
                 }
             }
             match &entry.status {
-                StepStatus::Done { detail, .. } if super::has_left_restricted(detail) => {}
+                StepStatus::Done { detail, .. } if has_left_restricted(detail) => {}
                 StepStatus::Done { .. } => outstanding.finish_step(run, step),
                 StepStatus::Skipped { by, .. } if *by != Actor::Daemon => outstanding.finish_undo(run, step),
                 _ => {}

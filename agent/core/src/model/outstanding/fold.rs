@@ -23,7 +23,7 @@ use crate::model::step::Step;
 
 impl Outstanding {
     /// Applies the note `key` of `step`. `run` has the note already.
-    pub(in crate::model) fn open_by_note(&mut self, run: &Run, step: Step, key: &str) {
+    pub(crate) fn open_by_note(&mut self, run: &Run, step: Step, key: &str) {
         if let Some((site, purpose)) = restricted_by(run.kind, step) {
             self.open_restriction(site, key, Restriction { by: run.id.clone(), purpose });
         }
@@ -44,7 +44,7 @@ impl Outstanding {
     }
 
     /// Applies a note with which a step, or the standing fence, announces that it stops the writes at `site`.
-    pub(in crate::model) fn open_restriction(&mut self, site: Site, key: &str, restriction: Restriction) {
+    pub(crate) fn open_restriction(&mut self, site: Site, key: &str, restriction: Restriction) {
         let at = self.at_mut(site);
         if key == note::FROZEN.key() {
             at.read_only = Some(restriction);
@@ -58,7 +58,7 @@ impl Outstanding {
         let demoted = &mut self.at_mut(site).demoted;
         // A fence finds nothing to demote where an unfinished switchover has done so, and that switchover can still be undone.
         if undo != DemotionUndo::Never || demoted.is_none() {
-            *demoted = Some(Demoted { by: run.id.clone(), images, undo });
+            *demoted = Some(Demoted { by: run.id.clone(), images, undo, superseded_by: None });
         }
     }
 
@@ -86,7 +86,7 @@ impl Outstanding {
     }
 
     /// Applies the intent of `step`, which is journaled before its effect.
-    pub(in crate::model) fn begin_step(&mut self, run: &Run, step: Step) {
+    pub(crate) fn begin_step(&mut self, run: &Run, step: Step) {
         if step == Step::Release {
             self.set_clone_state(CloneState::Released);
         }
@@ -96,7 +96,7 @@ impl Outstanding {
         let Some(destination) = run.plan().destination.filter(|_| run.kind.has_no_return(step)) else { return };
         // The destination may have newer data from now on, so a late roll-back must leave the images alone.
         if let Some(demoted) = &mut self.at_mut(destination.other()).demoted {
-            demoted.undo = DemotionUndo::Never;
+            demoted.superseded_by.get_or_insert_with(|| run.id.clone());
         }
         // Until now a roll-back would have stopped and demoted the destination again.
         if run.kind.swaps_roles() {
@@ -105,14 +105,19 @@ impl Outstanding {
     }
 
     /// Applies the result that `step` has had no effect.
-    pub(in crate::model) fn withdraw_step(&mut self, step: Step) {
+    pub(crate) fn withdraw_step(&mut self, run: &Run, step: Step) {
         if step == Step::Release {
             self.set_clone_state(CloneState::Prepared);
+        }
+        if run.kind.has_no_return(step) && !run.is_past_no_return() {
+            for demoted in [&mut self.local.demoted, &mut self.remote.demoted].into_iter().flatten() {
+                demoted.superseded_by.take_if(|by| *by == run.id);
+            }
         }
     }
 
     /// Applies the success of `step`.
-    pub(in crate::model) fn finish_step(&mut self, run: &Run, step: Step) {
+    pub(crate) fn finish_step(&mut self, run: &Run, step: Step) {
         match step {
             // A `carry` notes when the clone takes uploads again. That of an earlier release has only started its Nexus.
             Step::Carry if run.kind.is_return() => self.local.stopped = None,
@@ -128,7 +133,7 @@ impl Outstanding {
     }
 
     /// Applies an undo step that is done, or that an operator has skipped.
-    pub(in crate::model) fn finish_undo(&mut self, run: &Run, step: Step) {
+    pub(crate) fn finish_undo(&mut self, run: &Run, step: Step) {
         let has_clone = |clone: &OwnClone| clone.made_by == run.id || run.kind.continues_on_clone();
         if step == Step::Discard && self.local.clone.as_ref().is_some_and(has_clone) {
             return self.close_clone();
@@ -145,13 +150,13 @@ impl Outstanding {
     }
 
     /// Applies evidence that Nexus at `site` takes writes, or an operator's word that it is the operator's own business.
-    pub(in crate::model) fn close_by_writes(&mut self, site: Site) {
+    pub(crate) fn close_by_writes(&mut self, site: Site) {
         let at = self.at_mut(site);
         *at = AtSite { clone: at.clone.take(), ..AtSite::default() };
     }
 
     /// Applies a reading of the PVC at this site.
-    pub(in crate::model) fn read_volume(&mut self, volume: &VolumeState) {
+    pub(crate) fn read_volume(&mut self, volume: &VolumeState) {
         let (Some(found), Some(known)) = (volume.served_clone(), &self.local.clone) else { return };
         let is_same = found.run == known.made_by;
         match known.state {
@@ -165,20 +170,20 @@ impl Outstanding {
     }
 
     /// Users work at this site, by the route or by `declare`. No run may remove its clone any more.
-    pub(in crate::model) fn keep_clone(&mut self, volume: &VolumeState) {
+    pub(crate) fn keep_clone(&mut self, volume: &VolumeState) {
         self.set_clone_state(CloneState::Released);
         self.read_volume(volume);
     }
 
     /// An operator has declared the other site active beside the clone of the run `made_by`.
-    pub(in crate::model) fn set_clone_aside(&mut self, made_by: &RunId) {
+    pub(crate) fn set_clone_aside(&mut self, made_by: &RunId) {
         match &mut self.local.clone {
             Some(clone) if clone.made_by == *made_by => clone.state = CloneState::Retired,
             other => *other = Some(OwnClone::of_run(made_by.clone(), CloneState::Retired)),
         }
     }
 
-    pub(in crate::model) fn set_clone_state(&mut self, state: CloneState) {
+    pub(crate) fn set_clone_state(&mut self, state: CloneState) {
         self.local.clone.iter_mut().for_each(|clone| clone.state = state);
     }
 

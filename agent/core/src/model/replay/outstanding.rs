@@ -72,7 +72,7 @@ impl DurablePair {
                 step,
                 result: StepResult::Failed { failure: Failure::NotBegun | Failure::Refused, .. },
                 ..
-            } => outstanding.withdraw_step(*step),
+            } => outstanding.withdraw_step(run, *step),
             Record::Skipped { step, by, .. } if *by != Actor::Daemon => outstanding.finish_undo(run, *step),
             _ => {}
         }
@@ -86,7 +86,7 @@ impl DurablePair {
     fn do_probes_show_writes(&self, at: Now) -> bool {
         // A Nexus that has mapped its image before the demotion works on it, and nothing is copied (X11).
         let demoted = self.outstanding.remote.demoted.as_ref();
-        let is_demoted = demoted.is_some_and(|demoted| demoted.undo == DemotionUndo::Promote);
+        let is_demoted = demoted.is_some_and(|demoted| demoted.awaits(DemotionUndo::Promote));
         self.role == Role::AtRemote && !is_demoted && !self.may_be_stopping_writes(at)
     }
 

@@ -303,6 +303,10 @@ impl World {
         view.pairs.remove(0)
     }
 
+    pub fn allowed_commands(&self) -> Vec<OperatorCommand> {
+        self.state.as_ref().expect("there is a state").allowed_commands(&self.policy, PAIR, self.now)
+    }
+
     pub fn verdict(&self) -> Verdict {
         self.view().verdict
     }
@@ -362,6 +366,12 @@ impl World {
         let run = self.run_state();
         if step == Step::Clone && !run.notes.contains_key("clone/run") {
             self.note(step, "run", run.id.as_str());
+        }
+        if run.kind.is_return() && step == Step::Stop {
+            self.note(step, "begun", "B");
+        }
+        if step == Step::HandOver && !run.notes.keys().any(|key| key.starts_with("hand-over/")) {
+            self.note(step, "frozen", "Nexus at B");
         }
         let finding = match step {
             Step::Fence => Finding::Fence(FenceOutcome::Unconfirmed { why: "A does not answer".into() }),
