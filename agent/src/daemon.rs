@@ -51,6 +51,7 @@ use crate::resources::handle::LoopRequest;
 use crate::resources::inbox::{Inbox, Incoming};
 use crate::resources::lease;
 use crate::resources::pair::PairResources;
+use crate::resources::status::TaskStatus;
 use crate::store;
 use crate::store::journal::{Journal, JournalError, earlier};
 use crate::store::recording::Recorder;
@@ -88,6 +89,8 @@ pub struct Start {
     pub asks: mpsc::Receiver<LoopRequest>,
     /// What is counted.
     pub metrics: Arc<Metrics>,
+    /// What tasks post for `status`.
+    pub status: Arc<TaskStatus>,
     /// Sees each record as soon as it is on disk.
     pub watcher: Watcher,
     /// Tells the daemon to end.
@@ -316,7 +319,7 @@ impl EventLoop {
             if unshared.is_none() {
                 let (one, its) =
                     Replica::new(loaded.clone(), secrets, lease::directory(&directory)?, journal.last_seq());
-                start.metrics.replica.get_or_init(|| one.clone());
+                start.status.replica.get_or_init(|| one.clone());
                 (replica, changes) = (Some(one), its);
             }
         }
@@ -325,10 +328,10 @@ impl EventLoop {
             None => leadership::leave(&directory).and_then(|()| lease::holder(&directory))?,
         };
         let runner = Runner::new(directory, program, inbox.clone(), halted.clone(), sound, replica.clone());
-        let notices = Notices::new(&loaded, start.metrics.clone());
+        let notices = Notices::new(&loaded, start.metrics.clone(), start.status.clone());
         let versions = credentials::versions_of(&loaded.config.credential_files());
         let prepared = Prepared::of(&loaded.config, &policy, &Leases::new(&holder)).await?;
-        let mut monitor = Monitor::new(inbox, &start.metrics);
+        let mut monitor = Monitor::new(inbox, &start.metrics, &start.status);
         let resources = monitor.follow(prepared, None, Rules::of(&loaded, &policy));
         monitor.beside(
             "credentials",

@@ -34,6 +34,7 @@ use self::shared::Shared;
 use self::store::{Store, name_of_outbox};
 pub use self::wording::test_message;
 use crate::replica::Delivered;
+use crate::resources::status::TaskStatus;
 use crate::telemetry::metrics::Metrics;
 
 /// How long the last notifications may take when the daemon stops.
@@ -59,8 +60,8 @@ struct ReceiverTask {
 
 impl Notices {
     /// Reads the outboxes, and starts to deliver what they hold.
-    pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>) -> Self {
-        let shared = Arc::new(Shared::new(loaded, metrics));
+    pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>, status: Arc<TaskStatus>) -> Self {
+        let shared = Arc::new(Shared::new(loaded, metrics, status));
         let local = Arc::new(LocalAlerts::new(shared.site.clone()));
         let mut notices =
             Self { shared, local, sites: Sites::default(), receiver_tasks: BTreeMap::new(), pairs: HashMap::new() };
@@ -95,7 +96,7 @@ impl Notices {
         let receivers = self.receiver_tasks.values().map(|task| (task.receiver.clone(), task.store.clone()));
         self.local.set_receivers(receivers.collect());
         for gone in before.values() {
-            self.shared.metrics.undelivered.set(understudy_actions::notify::name(&gone.receiver.to), None);
+            self.shared.status.undelivered.set(understudy_actions::notify::name(&gone.receiver.to), None);
         }
     }
 

@@ -6,3 +6,4 @@ pub mod handle;
 pub mod inbox;
 pub mod lease;
 pub mod pair;
+pub mod status;

@@ -20,6 +20,7 @@ use crate::http::api::{Api, ApiDeps};
 use crate::process::notify_systemd;
 use crate::process::shutdown::Signals;
 use crate::resources::handle::{Handle, LoopUnavailable, channel};
+use crate::resources::status::TaskStatus;
 use crate::telemetry;
 use crate::telemetry::metrics::Metrics;
 use crate::telemetry::otlp::Exporters;
@@ -85,6 +86,7 @@ async fn work(
     let (handle, asks) = channel();
     let reload = Arc::new(Notify::new());
     let metrics = Arc::<Metrics>::default();
+    let status = Arc::<TaskStatus>::default();
     let loaded = Arc::new(loaded);
     let start = Start {
         loaded: loaded.clone(),
@@ -92,6 +94,7 @@ async fn work(
         program: std::env::current_exe().context("failed to find this program's own file")?,
         asks,
         metrics: metrics.clone(),
+        status: status.clone(),
         watcher,
         stop: stop.clone(),
         reload: reload.clone(),
@@ -102,8 +105,8 @@ async fn work(
     if let Some(address) = api.address() {
         tracing::info!(%address, "the API listens");
     }
-    let _exporting = exporters.export_metrics(metrics.clone(), handle.clone());
-    let deps = ApiDeps { handle: handle.clone(), metrics, progress: daemon.progress() };
+    let _exporting = exporters.export_metrics(metrics.clone(), status.clone(), handle.clone());
+    let deps = ApiDeps { handle: handle.clone(), metrics, status, progress: daemon.progress() };
     // Whichever of them ends, by a signal or a panic, stops the daemon.
     let serving = tokio::spawn(stopping_after(stop.clone(), api.serve(deps, stop.clone())));
     let waiting =

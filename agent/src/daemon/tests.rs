@@ -385,7 +385,7 @@ async fn every_look_is_counted() {
     timeout(PATIENCE, is_down.notified()).await.expect("nobody listens there");
 
     let counted = r#"understudy_probe_readings_total{pair="nexus",probe="web",reading="down"}"#;
-    assert!(metrics.encode(&samples::view()).contains(counted));
+    assert!(metrics.encode(&samples::view(), None).contains(counted));
     running.end().await;
 }
 
@@ -401,7 +401,7 @@ fn pause(reply: oneshot::Sender<Result<Accepted, Refusal>>) -> LoopRequest {
 
 /// How often the journal was flushed, as it is told to whoever asks for the metrics.
 fn flushed(metrics: &Metrics) -> u64 {
-    let text = metrics.encode(&samples::view());
+    let text = metrics.encode(&samples::view(), None);
     let count = text.lines().find_map(|line| line.strip_prefix("understudy_journal_flush_seconds_count "));
     count.expect("it is counted").parse().unwrap()
 }
@@ -491,6 +491,7 @@ notify: [{{ command: [/usr/bin/tee, {pipe:?}] }}]"
             program: "/bin/true".into(),
             asks,
             metrics,
+            status: Arc::default(),
             watcher,
             stop: CancellationToken::new(),
             reload: Arc::default(),

@@ -26,6 +26,7 @@ use crate::monitor::readiness;
 use crate::resources::inbox::Inbox;
 use crate::resources::lease::{self, Lease};
 use crate::resources::pair::PairResources;
+use crate::resources::status::TaskStatus;
 use crate::telemetry::metrics::{Metrics, ProbeSeries};
 
 pub use self::prepared::{Clients, Leases, Prepared, ProbeRenewal};
@@ -47,6 +48,7 @@ pub struct Monitor {
     tasks: TaskTracker,
     inbox: Inbox,
     metrics: Arc<Metrics>,
+    status: Arc<TaskStatus>,
     self_checks: ProbeSet,
     pairs: Vec<ProbeSet>,
     /// Whether the pair's lease is wanted, and the lease.
@@ -99,7 +101,7 @@ impl Drop for Monitor {
 
 impl Monitor {
     /// A guard without tasks.
-    pub fn new(inbox: &Inbox, metrics: &Arc<Metrics>) -> Self {
+    pub fn new(inbox: &Inbox, metrics: &Arc<Metrics>, status: &Arc<TaskStatus>) -> Self {
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
         tasks.close();
@@ -110,6 +112,7 @@ impl Monitor {
             tasks,
             inbox: inbox.clone(),
             metrics: metrics.clone(),
+            status: status.clone(),
             pairs: vec![],
             leases: vec![],
             preflight: watch::Sender::new(()),
@@ -204,7 +207,7 @@ impl Monitor {
                 ),
             );
             let exporting =
-                readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone(), report);
+                readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.status.clone(), report);
             self.after(first, "exports", exporting);
             self.after(first, "lost artifacts", super::lost::watch(id, of_pair.clone(), self.of_settings()));
             resources.push(of_pair);

@@ -11,6 +11,7 @@ use understudy_config::fuzzing::example;
 use understudy_core::{Authority, PageKind, RunFacts, RunKind, Verdict};
 
 use super::*;
+use crate::resources::status::TaskStatus;
 use crate::samples::{at, outage, pair, request};
 
 /// A receiver that answers with the given codes first, and then takes everything.
@@ -64,7 +65,7 @@ impl Listener {
 /// Settings with a state directory of their own. The first pair is `nexus`.
 struct Daemon {
     loaded: Arc<Loaded>,
-    metrics: Arc<Metrics>,
+    status: Arc<TaskStatus>,
     _state: tempfile::TempDir,
 }
 
@@ -81,11 +82,11 @@ impl Daemon {
             ..model.clone()
         };
         loaded.config.pairs = ["nexus", "other"].into_iter().zip(receivers).map(pair).collect();
-        Self { loaded: Arc::new(loaded), metrics: Arc::default(), _state: state }
+        Self { loaded: Arc::new(loaded), status: Arc::default(), _state: state }
     }
 
     fn start(&self, alerts: &[Alert]) -> Notices {
-        let notices = Notices::new(&self.loaded, self.metrics.clone());
+        let notices = Notices::new(&self.loaded, Arc::default(), self.status.clone());
         notices.follow_all([("nexus", alerts)].into_iter());
         notices.begin();
         notices
@@ -151,7 +152,7 @@ async fn what_the_only_receiver_of_a_pair_does_not_take_goes_to_that_of_another_
     notices.send(at(0), Some(&pair()), page("act"));
 
     assert_eq!(living.next().await["data"]["message"], "act");
-    assert!(daemon.metrics.undelivered.all()[gone.url.trim_end_matches('/')].contains("410"));
+    assert!(daemon.status.undelivered.all()[gone.url.trim_end_matches('/')].contains("410"));
 }
 
 #[tokio::test]
@@ -192,7 +193,7 @@ async fn a_new_leader_sends_only_what_its_predecessor_has_not_and_resolves_what_
     before.settle().await;
     assert_eq!((before.newly_delivered(Some("nexus")), pager.rest().len()), (vec!["nexus".to_owned()], 2));
 
-    let after = Notices::new(&second.loaded, second.metrics.clone());
+    let after = Notices::new(&second.loaded, Arc::default(), second.status.clone());
     after.take_over("nexus", &before.delivered("nexus"));
     after.follow_all([("nexus", &[outage(), alert(AlertKind::Stuck)][..])].into_iter());
     after.begin();

@@ -139,7 +139,8 @@ impl Sender {
         let links = || message.alerts.iter().map(|state| &state.link).chain([&message.link]);
         let why = sent.as_ref().err().map(|untold| links().fold(chain(untold), |why, link| without_code(&why, link)));
         let receiver = notify::name(&self.receiver.to);
-        self.shared.metrics.notified(&receiver, why.as_deref());
+        self.shared.metrics.notified(why.is_none());
+        self.shared.status.undelivered.set(receiver.clone(), why.clone());
         match &why {
             // Every half hour at the longest pause.
             Some(why) if self.failures.is_multiple_of(60) => {

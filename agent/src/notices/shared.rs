@@ -8,6 +8,7 @@ use understudy_config::Loaded;
 
 use super::event::Event;
 use crate::notices::links::Links;
+use crate::resources::status::TaskStatus;
 use crate::telemetry::metrics::Metrics;
 
 /// What a message is made of, beside its letter.
@@ -16,6 +17,7 @@ pub struct Shared {
     pub site: String,
     pub links: Option<Links>,
     pub metrics: Arc<Metrics>,
+    pub status: Arc<TaskStatus>,
     /// Nothing is delivered before this is set.
     pub has_begun: watch::Sender<bool>,
     current: Mutex<Current>,
@@ -33,7 +35,7 @@ struct Current {
 
 impl Shared {
     /// `site` and `listen` change only with a restart.
-    pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>) -> Self {
+    pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>, status: Arc<TaskStatus>) -> Self {
         let current = Current {
             loaded: loaded.clone(),
             alerting: HashSet::new(),
@@ -44,6 +46,7 @@ impl Shared {
             site: loaded.config.site.clone(),
             links: Links::of(&loaded.config),
             metrics,
+            status,
             has_begun: watch::Sender::new(false),
             current: Mutex::new(current),
         }

@@ -51,7 +51,7 @@
 
 mod view;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
@@ -65,9 +65,7 @@ use understudy_words::records::{ending_word, reading_word};
 
 use view::{Labels, PREFIX};
 
-use crate::replica::{Replica, ReplicaRole};
 use crate::telemetry::recent::Recent;
-use crate::telemetry::status_texts::StatusTexts;
 
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
 
@@ -88,12 +86,6 @@ pub struct Metrics {
     journal_records: Counter,
     journal_flush: Histogram,
     notices: Family<Labels, Counter>,
-    /// The receivers that did not take the last message, and why.
-    pub undelivered: StatusTexts<String>,
-    /// By pair: which exported objects a failover would use, where the daemon exports them.
-    pub exports: StatusTexts<String>,
-    /// This daemon as one of several, if it is.
-    pub replica: OnceLock<Arc<Replica>>,
     requests: Family<Labels, Counter>,
     refused: Family<Labels, Counter>,
     runs: Family<Labels, Counter>,
@@ -131,9 +123,6 @@ impl Default for Metrics {
             runs: counted(r, "runs", "Runs by result"),
             step_duration: seconds(r, "step_duration", "From the first try of a step until it was done", steps),
             step_results: counted(r, "step_results", "Tries of steps by result"),
-            undelivered: StatusTexts::new(),
-            exports: StatusTexts::new(),
-            replica: OnceLock::new(),
             recent: Recent::default(),
             registry,
         };
@@ -180,10 +169,9 @@ impl Metrics {
         self.journal_flush.observe(took.as_secs_f64());
     }
 
-    /// A notice was sent to `receiver`, or could not be.
-    pub fn notified(&self, receiver: &str, failed: Option<&str>) {
-        self.notices_that(failed.is_none()).inc();
-        self.undelivered.set(receiver.to_owned(), failed.map(str::to_owned));
+    /// A notice was sent to a receiver, or could not be.
+    pub fn notified(&self, was_sent: bool) {
+        self.notices_that(was_sent).inc();
     }
 
     fn notices_that(&self, were_sent: bool) -> Counter {
@@ -231,11 +219,9 @@ impl Metrics {
     }
 
     /// OpenMetrics text of everything counted and of the state `view`.
-    pub fn encode(&self, view: &View) -> String {
-        self.encode_as(view, self.replica.get().map(|one| one.status().role == ReplicaRole::Leader))
-    }
-
-    fn encode_as(&self, view: &View, leads: Option<bool>) -> String {
+    ///
+    /// - `leads`: whether this replica leads; none without `high_availability`.
+    pub fn encode(&self, view: &View, leads: Option<bool>) -> String {
         let mut text = String::new();
         let parts = encode_registry(&mut text, &self.registry)
             .and_then(|()| encode_registry(&mut text, &view::registry(view, leads)))
@@ -286,12 +272,12 @@ mod tests {
         );
         metrics.probe_late("nexus", "web", 1);
         metrics.journal_flushed(Duration::from_micros(300));
-        metrics.notified("pager", Some("refused"));
+        metrics.notified(false);
         for record in every_kind() {
             metrics.count(&record);
         }
 
-        let text = metrics.encode(&view());
+        let text = metrics.encode(&view(), None);
 
         for line in [
             concat!("understudy_build_info{version=\"", env!("CARGO_PKG_VERSION"), "\"} 1"),
@@ -320,7 +306,7 @@ mod tests {
         view.pairs[0].alerts.push(crate::samples::outage());
         view.pairs[0].copy = Some(crate::samples::copy());
         view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
-        let text = Metrics::default().encode(&view);
+        let text = Metrics::default().encode(&view, None);
         let rules = include_str!("../../../deploy/alerts.yaml");
         let expressions: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("expr: ")).collect();
         assert_eq!(expressions.len(), rules.matches("- alert: ").count());
@@ -347,12 +333,12 @@ mod tests {
     fn the_dashboard_shows_what_there_is() {
         let metrics = Metrics::default();
         metrics.probe_read(&ProbeSeries::default(), "nexus", "web", Duration::ZERO, Reading::Up);
-        metrics.notified("pager", Some("refused"));
+        metrics.notified(false);
         every_kind().iter().for_each(|record| metrics.count(record));
         let mut view = view();
         view.pairs[0].bound = understudy_core::LossBound::AtMost(1);
         view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
-        let text = metrics.encode(&view);
+        let text = metrics.encode(&view, None);
         let dashboard: serde_json::Value = serde_json::from_str(include_str!("../../../deploy/grafana.json")).unwrap();
         let targets =
             dashboard["panels"].as_array().unwrap().iter().flat_map(|panel| panel["targets"].as_array().unwrap());
@@ -386,7 +372,7 @@ mod tests {
         let mut view = view();
         view.pairs[0].bound = understudy_core::LossBound::Infinite;
 
-        let text = Metrics::default().encode(&view);
+        let text = Metrics::default().encode(&view, None);
 
         for line in [
             "understudy_blind 0.0",
@@ -416,7 +402,7 @@ mod tests {
         let metrics = Metrics::default();
         metrics.probe_read(&ProbeSeries::default(), "nexus", "web", Duration::ZERO, Reading::Up);
         metrics.probe_late("nexus", "web", 1);
-        metrics.notified("pager", None);
+        metrics.notified(true);
         metrics.step_took("nexus", "deploy", Duration::ZERO);
         for record in every_kind() {
             metrics.count(&record);
@@ -428,7 +414,7 @@ mod tests {
         view.pairs[0].copy = Some(crate::samples::copy());
         view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
 
-        let text = metrics.encode_as(&view, Some(true));
+        let text = metrics.encode(&view, Some(true));
 
         let served: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("# TYPE understudy_")).collect();
         let names = served.iter().filter_map(|line| line.split(' ').next());

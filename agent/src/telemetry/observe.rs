@@ -138,7 +138,7 @@ mod tests {
         observer.observe(at(3000), &intent(Step::Deploy, 2));
         observer.observe(at(5000), &done(Step::Deploy, 2, Finding::Nothing));
 
-        let text = metrics.encode(&crate::samples::view());
+        let text = metrics.encode(&crate::samples::view(), None);
         let sum = "understudy_step_duration_seconds_sum{pair=\"nexus\",step=\"deploy\"} 4.0";
         assert!(text.contains(sum), "{text}");
     }

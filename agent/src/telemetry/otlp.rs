@@ -25,6 +25,7 @@ use understudy_config::Telemetry;
 use self::collector::{Collector, variable};
 use super::metrics::Metrics;
 use crate::resources::handle::Handle;
+use crate::resources::status::TaskStatus;
 
 /// How long the last spans, and then the last log records, may take when the daemon stops.
 const SHUTDOWN: Duration = Duration::from_secs(5);
@@ -77,8 +78,13 @@ impl Exporters {
     }
 
     /// Exports the metrics periodically, until the result is dropped.
-    pub fn export_metrics(&self, metrics: Arc<Metrics>, handle: Handle) -> Option<AbortOnDropHandle<()>> {
-        let exporting = metrics::export(self.metrics.clone()?, self.resource.clone(), metrics, handle);
+    pub fn export_metrics(
+        &self,
+        metrics: Arc<Metrics>,
+        status: Arc<TaskStatus>,
+        handle: Handle,
+    ) -> Option<AbortOnDropHandle<()>> {
+        let exporting = metrics::export(self.metrics.clone()?, self.resource.clone(), metrics, status, handle);
         Some(AbortOnDropHandle::new(tokio::spawn(exporting)))
     }
 

@@ -144,7 +144,7 @@ async fn ready(state: SharedState) -> StatusCode {
 /// Prometheus asks for OpenMetrics by name. Whoever does not, such as `curl | promtool`, expects the older format.
 async fn metrics(state: SharedState, headers: HeaderMap) -> Result<impl IntoResponse, ApiError> {
     let view = state.view().await?;
-    let text = state.deps.metrics.encode(&view);
+    let text = state.deps.metrics.encode(&view, state.deps.status.leads());
     let accepted = headers.get(ACCEPT).and_then(|accepted| accepted.to_str().ok());
     Ok(match accepted.is_some_and(|accepted| accepted.contains("application/openmetrics-text")) {
         true => ([(CONTENT_TYPE, OPENMETRICS)], text),

@@ -30,6 +30,7 @@ use crate::daemon::runner::Progress;
 use crate::http::bodies::{ErrorBody, Status};
 use crate::notices::links::Links;
 use crate::resources::handle::{Handle, LoopUnavailable};
+use crate::resources::status::TaskStatus;
 use crate::store::history::{HistoryItem, history, is_relevant};
 use crate::store::journal::{JournalError, Routine, read_some_from};
 use crate::store::period::{self, Period, PeriodReport};
@@ -50,6 +51,8 @@ pub struct ApiDeps {
     pub handle: Handle,
     /// What is counted.
     pub metrics: Arc<Metrics>,
+    /// What tasks post for `status`.
+    pub status: Arc<TaskStatus>,
     /// How far running steps are.
     pub progress: Progress,
 }
@@ -141,9 +144,9 @@ impl State {
         }
         let site = self.settings.site.clone();
         let version = env!("CARGO_PKG_VERSION").to_owned();
-        let undelivered = self.deps.metrics.undelivered.all();
-        let exports = self.deps.metrics.exports.all();
-        let replica = self.deps.metrics.replica.get().map(|replica| replica.status());
+        let undelivered = self.deps.status.undelivered.all();
+        let exports = self.deps.status.exports.all();
+        let replica = self.deps.status.replica.get().map(|replica| replica.status());
         Ok(Status { site, version, view: Arc::unwrap_or_clone(view), progress, undelivered, exports, replica })
     }
 

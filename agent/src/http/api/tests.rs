@@ -394,7 +394,7 @@ impl Daemon {
         let progress = Arc::new(StatusTexts::new());
         progress.set((PairId(0), Step::Deploy), Some("2 of 3 pods".to_owned()));
         let stop = CancellationToken::new();
-        let deps = ApiDeps { handle, metrics: Arc::default(), progress };
+        let deps = ApiDeps { handle, metrics: Arc::default(), status: Arc::default(), progress };
         let serving = tokio::spawn(api.serve(deps, stop.clone()));
         Self { dir, address, stop, serving, heard }
     }

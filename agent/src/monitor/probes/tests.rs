@@ -76,7 +76,7 @@ async fn reload_during_a_look(from: &str, to: &str) -> (Monitor, TcpStream, mpsc
     let (old_policy, new_policy) = (old.policy(), new.policy());
     let (before, now) = (Rules::of(&old, &old_policy), Rules::of(&new, &new_policy));
     let (inbox, messages) = Inbox::new();
-    let mut monitor = Monitor::new(&inbox, &Arc::default());
+    let mut monitor = Monitor::new(&inbox, &Arc::default(), &Arc::default());
     monitor.follow(Prepared::of(before.config, before.policy, &Leases::new("we")).await.unwrap(), None, before);
     // A probe with so long a period is read once at the start.
     let (asked, _) = timeout(PATIENCE, site.accept()).await.expect("it looks").unwrap();

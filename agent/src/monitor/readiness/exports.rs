@@ -15,7 +15,7 @@ use understudy_core::{Event, PairId};
 use crate::resources::exported::{named, shown};
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
-use crate::telemetry::metrics::Metrics;
+use crate::resources::status::TaskStatus;
 
 /// From the start to the first round: a daemon that is started in an outage has better things to do.
 const FIRST: Duration = Duration::from_secs(30);
@@ -42,16 +42,16 @@ pub enum ExportState {
     Stale(String),
 }
 
-/// Keeps the exported objects of a pair fresh, and tells `metrics` and the core which a failover would use.
+/// Keeps the exported objects of a pair fresh, and tells `status` and the core which a failover would use.
 pub async fn renew(
     pair: PairId,
     resources: PairResources,
     inbox: Inbox,
-    metrics: Arc<Metrics>,
+    status: Arc<TaskStatus>,
     report: watch::Sender<ExportState>,
 ) {
     let Some(capture) = resources.pair.restore.as_ref().and_then(|restore| restore.capture.clone()) else {
-        return metrics.exports.set(resources.pair.name.clone(), None);
+        return status.exports.set(resources.pair.name.clone(), None);
     };
     let (mut next, mut last) = (Instant::now() + FIRST.min(capture.every.0), LastExport::default());
     let mut image = None;
@@ -92,7 +92,7 @@ pub async fn renew(
             inbox.event(Event::Exported { pair, version }).await;
         }
         let shown = [Some(shown), last.trouble.clone()].into_iter().flatten().collect::<Vec<_>>().join("; ");
-        metrics.exports.set(resources.pair.name.clone(), Some(shown));
+        status.exports.set(resources.pair.name.clone(), Some(shown));
         tokio::time::sleep_until(next.min(Instant::now() + LOOK)).await;
     }
 }

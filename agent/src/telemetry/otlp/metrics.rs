@@ -18,6 +18,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::collector::{Collector, variable};
 use crate::resources::handle::Handle;
+use crate::resources::status::TaskStatus;
 use crate::telemetry::metrics::Metrics;
 
 /// The default of `OTEL_METRIC_EXPORT_INTERVAL`.
@@ -29,6 +30,7 @@ pub async fn export(
     collector: Collector,
     resource: opentelemetry_sdk::Resource,
     metrics: Arc<Metrics>,
+    status: Arc<TaskStatus>,
     handle: Handle,
 ) {
     let interval = variable("OTEL_METRIC_EXPORT_INTERVAL").and_then(|ms| ms.parse().ok()).filter(|ms| *ms > 0);
@@ -42,7 +44,7 @@ pub async fn export(
         let Ok(view) = handle.view().await else { continue };
         let scope = ScopeMetrics {
             scope: Some(InstrumentationScope { name: "understudy".into(), ..InstrumentationScope::default() }),
-            metrics: convert(&metrics.encode(&view), start_ns, now_ns()),
+            metrics: convert(&metrics.encode(&view, status.leads()), start_ns, now_ns()),
             ..ScopeMetrics::default()
         };
         let all = ResourceMetrics {
@@ -170,9 +172,9 @@ mod tests {
             .map(Duration::from_micros)
             .into_iter()
             .for_each(|took| metrics.journal_flushed(took));
-        metrics.notified("pager", None);
+        metrics.notified(true);
 
-        let all = convert(&metrics.encode(&crate::samples::view()), 1, 2);
+        let all = convert(&metrics.encode(&crate::samples::view(), None), 1, 2);
 
         let of = |name: &str| all.iter().find(|metric| metric.name == name).and_then(|metric| metric.data.as_ref());
         let Some(Data::Histogram(flushes)) = of("understudy_journal_flush_seconds") else { panic!("{all:?}") };
