@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use hickory_proto::op::{Message, MessageType, Query, ResponseCode};
 use hickory_proto::rr::{Name, RData, RecordType, TSigner};
@@ -160,7 +160,7 @@ async fn ask(
     query.metadata.recursion_desired = carried == Transport::ByDatagram;
     query.add_query(Query::query(name.clone(), kind));
     if let Some(key) = key {
-        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let now = crate::clock::since_1970().as_secs();
         query.finalize(key, now).map_err(|why| DnsError::NotSent { server, source: io::Error::other(why) })?;
     }
     let deadline = Instant::now() + within;

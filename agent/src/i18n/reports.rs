@@ -91,6 +91,7 @@ messages! {
     list_unverified(count): "{count} more could not be compared, because Nexus has no checksum for them or fails to read them", "另有 {count} 个无法比较，因为 Nexus 没有其校验和或无法读取它们";
     at_least(time): "at least {time}", "至少 {time}";
     list_uploaded_again(count): "{count} more were uploaded again", "另有 {count} 个已重新上传";
+    list_changed_since(count): "{count} more had arrived, and were deleted or replaced since", "另有 {count} 个曾已到达，之后被删除或替换";
     list_may_grow: "that site still took uploads, so there may be more", "当时该站点仍在接受上传，因此可能还有更多";
     list_came_late: "a return had begun, or that site had another Nexus, so more may have been lost", "当时切回已开始，或该站点运行的是另一个 Nexus，因此可能丢失了更多";
     undone_title: "Uploads since the recovery point", "恢复点之后的上传";

@@ -22,7 +22,7 @@ use understudy_probes::clock;
 
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
-use crate::store::report::lost::{ArtifactList, Basis, LostArtifacts};
+use crate::store::report::lost::{Arrived, ArtifactList, Basis, LostArtifacts};
 use crate::store::report::{self, file};
 
 /// Between two checks for work.
@@ -149,11 +149,11 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
     let new = NexusApi::open(&nexus.standby, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
     let mut outcome = Ok(());
     if lost.damaged.is_none() && last.kind.is_failover() {
-        let until = Timestamp::from_millisecond(last.started_wall_ms)?
-            .saturating_add(CLOCK_SLACK)?
-            .saturating_add(clock_error)?;
-        outcome = match damaged(ctx, &new, Wanted::between(since, until)).await {
-            Ok(list) => {
+        let moved_at = Timestamp::from_millisecond(last.started_wall_ms)?;
+        let until = moved_at.saturating_add(CLOCK_SLACK)?.saturating_add(clock_error)?;
+        outcome = match damaged(ctx, &new, Wanted::between(since, until), moved_at).await {
+            Ok((list, arrived)) => {
+                arrived.save(state, &last.run)?;
                 lost.damaged = Some(list);
                 save(state, &last.run, &lost).await
             }
@@ -176,7 +176,8 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
                 _ if takes_writes => Basis::Writable,
                 _ => Basis::Fenced,
             };
-            let list = only_at(ctx, (&old, &new), since, last.kind.is_failover())
+            let arrived = Arrived::load(state, &last.run);
+            let list = only_at(ctx, (&old, &new), since, &arrived, last.kind.is_failover())
                 .await
                 .context("failed to compare both sites")?;
             lost.only_at_old_site = Some(ArtifactList { basis, ..list });
@@ -217,10 +218,16 @@ async fn save(state: &Path, run: &RunId, lost: &LostArtifacts) -> anyhow::Result
     spawn_blocking(write).await?
 }
 
-/// Downloads each upload of the last write-back window, and lists those whose content is not what Nexus says.
-async fn damaged(ctx: &ReadContext, api: &NexusApi, wanted: Wanted) -> Result<ArtifactList, NexusError> {
+/// Downloads each upload of the last write-back window, and lists those whose content is not what Nexus says. Also returns the intact ones.
+async fn damaged(
+    ctx: &ReadContext,
+    api: &NexusApi,
+    wanted: Wanted,
+    moved_at: Timestamp,
+) -> Result<(ArtifactList, Arrived), NexusError> {
     let mut uploads = Uploads::at(ctx, Site::Local, api, Wanted { is_serving: true, ..wanted }).await?;
     uploads.list_if_small().await;
+    let mut arrived = Arrived::default();
     let mut list = ArtifactList::default();
     while let Some(batch) = uploads.next_batch().await? {
         for asset in batch {
@@ -233,13 +240,19 @@ async fn damaged(ctx: &ReadContext, api: &NexusApi, wanted: Wanted) -> Result<Ar
                 intact = is_intact(api, &asset).await?;
             }
             match intact {
+                Some(true) if was_uploaded_before(&asset, moved_at) => arrived.add(&asset),
                 Some(true) => {}
                 Some(false) => list.add(asset),
                 None => list.unverified += 1,
             }
         }
     }
-    Ok(finished(ArtifactList { unnamed: uploads.unnamed(), ..list }))
+    Ok((finished(ArtifactList { unnamed: uploads.unnamed(), ..list }), arrived))
+}
+
+/// A later upload has not come from the old site: users have repeated it.
+fn was_uploaded_before(asset: &Asset, time: Timestamp) -> bool {
+    asset.last_modified.max(asset.blob_created).is_some_and(|uploaded| uploaded < time)
 }
 
 /// None if it downloads and there is no digest to compare with.
@@ -260,6 +273,7 @@ async fn only_at(
     ctx: &ReadContext,
     (old, new): (&NexusApi, &NexusApi),
     since: Timestamp,
+    arrived: &Arrived,
     is_unsynced: bool,
 ) -> Result<ArtifactList, NexusError> {
     let mut uploads = Uploads::at(ctx, Site::Remote, old, Wanted::between(since, Timestamp::MAX)).await?;
@@ -275,6 +289,10 @@ async fn only_at(
                 true => is_intact(new, &asset).await? != Some(false),
                 false => new.known(&asset.name()).await?.is_some_and(is_same),
             };
+            if !is_there && arrived.has(&asset) {
+                list.changed_since += 1;
+                continue;
+            }
             if !is_there {
                 list.add(asset);
                 continue;

@@ -2,7 +2,7 @@
 
 use super::advice::Advice;
 use super::commands::{self, abandon, retry};
-use crate::model::{Act, Activity, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until};
+use crate::model::{Act, Activity, Doubt, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until};
 
 pub(super) fn approval(situation: &Situation<'_>, approval: &Offer) -> Advice {
     match &situation.failover.standby_fault {
@@ -45,6 +45,15 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
                 offer.command
             );
             Advice::run(offer, text)
+        }
+        StuckCause::Doubts(doubts) if doubts.iter().any(Doubt::is_about_old_site) => {
+            let accept = retry(id, *step, doubts);
+            let text = format!(
+                "The daemon cannot check the old site. If you can repair that, `understudy retry {id}` checks again. `{}` accepts the \
+                 risk that the step names, and goes on",
+                accept.command
+            );
+            Advice::run(accept, text)
         }
         StuckCause::Doubts(doubts) => {
             let accept = retry(id, *step, doubts);

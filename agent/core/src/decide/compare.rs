@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::gates::refuse_if_closed;
-use super::points::leaves_image_alone;
+use super::points::{leaves_image_alone, serves_beside_clone};
 use crate::detect::{Effects, Facts};
 use crate::model::{
     Command, CompareInput, ComparePolicy, Comparison, Consent, CopyState, GateState, ImageName, Mode, Record, Refusal,
@@ -22,7 +22,8 @@ pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
     let now = pair.now;
     let Some(policy) = pair.rules.plan.compare else { return };
     // A round that has failed in an outage says nothing about the time after it.
-    if pair.durable.role != Role::AtRemote {
+    let is_beside_clone = serves_beside_clone(pair);
+    if pair.durable.role != Role::AtRemote && !is_beside_clone {
         pair.comparing_mut().failing = None;
     }
     pair.comparing_mut().has_ended &= pair.durable.role == Role::AtRemote && pair.watch.hold.is_none();
@@ -33,7 +34,8 @@ pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
         return;
     }
     let awaits_point = pair.rules.plan.clone.is_some() && point.is_none() && pair.watch.points.problem.is_none();
-    if awaits_point || pair.missing_copy().is_some() || pair.durable.clients.absence.is_some() || !may_compare(pair) {
+    let is_possible = may_compare(pair) || is_beside_clone && may_read_both_sites(pair);
+    if awaits_point || pair.missing_copy().is_some() || pair.durable.clients.absence.is_some() || !is_possible {
         return;
     }
     let images = pair.rules.images.iter().map(|image| (image.clone(), known_comparison(pair, image))).collect();
@@ -47,12 +49,14 @@ pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
 }
 
 pub(super) fn may_compare(pair: &Facts<'_>) -> bool {
-    pair.leads()
-        && pair.rules.mode != Mode::Observe
+    may_read_both_sites(pair)
         && pair.durable.role == Role::AtRemote
         && pair.watch.hold.is_none()
         && pair.durable.open_run().is_none_or(|run| leaves_image_alone(run) && !run.is_preparing())
-        && pair.is_storage_up()
+}
+
+fn may_read_both_sites(pair: &Facts<'_>) -> bool {
+    pair.leads() && pair.rules.mode != Mode::Observe && pair.is_storage_up()
 }
 
 /// Without recovery points, an image is compared anew once an interrupted copy of it is complete (X5).
@@ -104,6 +108,8 @@ fn apply_comparison(pair: &mut Effects<'_>, image: ImageName, comparison: Box<Co
     let differs = !comparison.differing.is_empty();
     let stands_by = pair.durable.role == Role::AtRemote;
     let matters = match pair.durable.open_run() {
+        // The next takeover needs a proven point with the uploads that the other site has taken since.
+        _ if serves_beside_clone(pair) => true,
         None => stands_by,
         // A difference cancels it.
         Some(run) if run.kind.is_switchover() => differs && !run.is_past_no_return(),

@@ -83,7 +83,7 @@ pub(crate) fn request_due_point(pair: &mut Effects<'_>) {
 
 /// Whether users work at the other site after a move to a clone was abandoned, or while it is stuck. The next takeover needs
 /// their uploads.
-fn serves_beside_clone(pair: &Facts<'_>) -> bool {
+pub(super) fn serves_beside_clone(pair: &Facts<'_>) -> bool {
     let serves = |sites: &SitesReading| {
         sites.route == Routed::There
             && sites.can_serve(Site::Remote) == Some(true)

@@ -25,6 +25,11 @@ impl Doubt {
     /// The name of the doubt that a command puts the only copy of the users' data out of reach.
     pub const ONLY_COPY: &str = "only-copy";
 
+    /// Whether it concerns the site that the service has left, and not the Nexus that was checked.
+    pub(crate) fn is_about_old_site(&self) -> bool {
+        [Self::LATE_UPLOADS, Self::SECOND_WRITER].contains(&self.name.as_str())
+    }
+
     /// The texts of `doubts`, on one line.
     pub fn describe(doubts: &[Self]) -> String {
         doubts.iter().map(|doubt| doubt.text.as_str()).collect::<Vec<_>>().join("; ")

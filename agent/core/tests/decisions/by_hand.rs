@@ -104,6 +104,25 @@ fn the_old_site_is_fenced_only_while_the_route_shows_that_users_are_not_there() 
 }
 
 #[test]
+fn the_copy_is_compared_beside_a_stuck_takeover_only_while_users_work_at_the_old_site() {
+    for (route, expected) in [(Routed::There, true), (Routed::Here, false)] {
+        let mut world = prepared();
+        world.approve().expect("the request is good");
+        world.play_until(Some(Step::Route(0)));
+        world.fail(Step::Route(0), Failure::Permanent);
+        world.policy.pairs[0].plan.compare = Some(ComparePolicy { within: std::time::Duration::from_secs(86_400) });
+        world.sees = ALIVE;
+
+        for _ in 0..20 {
+            let local = on_served_clone(&world, Writes::Accepted);
+            read(&mut world, local, production(), route);
+        }
+
+        assert_eq!(world.sent.iter().any(|sent| matches!(sent, Command::CompareCopy { .. })), expected, "{route:?}");
+    }
+}
+
+#[test]
 fn a_route_that_gives_no_answer_lets_no_site_be_overwritten_and_no_writable_clone_be_removed() {
     assert!(!Routed::Unknown.spares_the_other_site() && !Routed::There.spares_the_other_site());
     for route in [Routed::Here, Routed::Unknown, Routed::Unreadable] {

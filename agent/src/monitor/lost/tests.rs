@@ -85,6 +85,14 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     complete(&ctx, &Reports::reopened(state.path(), pair().as_str()).unwrap().last.unwrap(), &nexus).await.unwrap();
 
     assert_eq!(listed(lost().only_at_old_site).unwrap(), ["empty.jar", "replaced.jar"]);
+
+    // Users delete `intact.jar` at the new site.
+    serve(&mut nexus.standby, Some(&NEW_SITE[2..])).await;
+    LostArtifacts { only_at_old_site: None, ..lost() }.save(state.path(), &run_id()).unwrap();
+    complete(&ctx, &last, &nexus).await.unwrap();
+
+    let list = lost().only_at_old_site.unwrap();
+    assert_eq!((list.found, list.changed_since), (2, 1));
 }
 
 /// Points `place` to a Nexus with these files, or to one that is down.

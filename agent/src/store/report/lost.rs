@@ -1,5 +1,6 @@
 //! The artifacts that a failover has lost or a restore has undone. They are stored as `runs/RUN/lost.json`.
 
+use std::collections::BTreeSet;
 use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -15,6 +16,7 @@ use understudy_words::text::date_time;
 use crate::i18n::Language;
 use crate::store::journal::DIRECTORY_MODE;
 
+const ARRIVED: &str = "arrived.json";
 const FILE_MODE: u32 = 0o640;
 /// A list names at most this many artifacts, and counts the rest.
 const MAX_LISTED: usize = 10_000;
@@ -38,7 +40,7 @@ pub struct ArtifactList {
     pub at_wall_ms: i64,
     /// How many artifacts were recent enough to be checked.
     pub checked: u64,
-    /// How many of those could not be compared, because Nexus has no checksum for them.
+    /// How many of those could not be compared, because Nexus has no checksum for them or fails to read them.
     pub unverified: u64,
     /// How many more recent blobs have lost their properties, and with them their names.
     #[serde(default)]
@@ -50,6 +52,9 @@ pub struct ArtifactList {
     /// How many more the new site has only because users have uploaded them again.
     #[serde(default)]
     pub uploaded_again: u64,
+    /// How many more had arrived at the new site, and were deleted or replaced there since. They are not lost.
+    #[serde(default)]
+    pub changed_since: u64,
     /// When the first and the last of all these had been uploaded, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uploaded_wall_ms: Option<[i64; 2]>,
@@ -105,6 +110,38 @@ fn path(state: &Path, run: &RunId) -> PathBuf {
     state.join("runs").join(run.as_str()).join("lost.json")
 }
 
+/// The last uploads before a failover that the new site had just after it. They are stored as `runs/RUN/arrived.json`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Arrived(BTreeSet<(Artifact, String)>);
+
+impl Arrived {
+    /// Empty if none was stored, so that every missing upload counts as lost.
+    pub(crate) fn load(state: &Path, run: &RunId) -> Self {
+        let stored = std::fs::read(path(state, run).with_file_name(ARRIVED)).unwrap_or_default();
+        serde_json::from_slice(&stored).unwrap_or_default()
+    }
+
+    pub(crate) fn save(&self, state: &Path, run: &RunId) -> io::Result<()> {
+        replace(&path(state, run).with_file_name(ARRIVED), &serde_json::to_vec(self)?, FILE_MODE)
+    }
+
+    pub(crate) fn add(&mut self, asset: &Asset) {
+        if self.0.len() < MAX_LISTED {
+            self.0.extend(Self::entry(asset));
+        }
+    }
+
+    /// Whether it had that file with that content.
+    pub(crate) fn has(&self, asset: &Asset) -> bool {
+        Self::entry(asset).is_some_and(|entry| self.0.contains(&entry))
+    }
+
+    fn entry(asset: &Asset) -> Option<(Artifact, String)> {
+        let artifact = Artifact { repository: asset.repository.clone(), path: asset.path.clone() };
+        Some((artifact, asset.checksum.sha1.clone()?))
+    }
+}
+
 impl ArtifactList {
     pub(crate) fn add(&mut self, asset: Asset) {
         self.add_time(&asset);
@@ -133,6 +170,7 @@ impl ArtifactList {
         parts.extend((self.unverified > 0).then(|| language.list_unverified(self.unverified)));
         parts.extend((self.unnamed > 0).then(|| language.list_unnamed(self.unnamed)));
         parts.extend((self.uploaded_again > 0).then(|| language.list_uploaded_again(self.uploaded_again)));
+        parts.extend((self.changed_since > 0).then(|| language.list_changed_since(self.changed_since)));
         parts.extend((cut > 0).then(|| language.list_cut(cut)));
         parts.extend(match self.basis {
             Basis::Unknown | Basis::Fenced => None,
