@@ -78,7 +78,7 @@ impl Play<'_> {
             // The command is either a failover from a new volume without the data, or the protection of one that has it.
             Act::CheckData => matches!(offer.order, OperatorCommand::Failover { .. }) == self.sites.has_empty_nexus(),
             Act::CheckNetwork => self.sites.lacks("power on"),
-            // The daemon at gz makes no move in a history.
+            // The daemon at gz has ended its move before the operator looks.
             Act::CheckOtherDaemon => true,
             _ => false,
         }
@@ -202,6 +202,7 @@ impl Play<'_> {
         let (limit, mut last, mut settled) = (now() + SETTLED_WITHIN, None, 0);
         while now() < limit {
             sleep(10 * SECOND).await;
+            self.follow_next_of_neighbour().await;
             let Some((pair, host)) = self.operator.status().await else { continue };
             let protection = &pair.protection;
             say(&format!("status: {}", serde_json::json!(protection)));

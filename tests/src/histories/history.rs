@@ -151,8 +151,8 @@ const FORCE_WITHOUT_CONSENT: &str = "understudy failover --force --reason test";
 /// Only written histories have it. In a random one, the operator does that when the daemon at sh asks for it.
 pub const START_PEER: &str = "start the daemon at gz";
 
-/// Only written histories have it. The next line comes before the daemon has noticed the upgrade.
-pub const LATE_UPGRADE: &str = "upgrade at the last moment";
+/// Only written histories have it, while the service stays at sh.
+pub const PEER_MOVES: &str = "the daemon at gz switches over";
 
 /// Changes that the resource of Nexus does not show.
 const UNSEEN_CHANGES: [&str; 2] = ["upgrade the operator", "renew the Secret"];
@@ -249,7 +249,7 @@ pub fn all_acts() -> Vec<&'static str> {
         .chain(TIME_PASSES.map(|(act, _)| act))
         .chain(COMMANDS)
         .chain(REMEDIES)
-        .chain([SET_POLICY, PIN_NOW, NEED_FILES, FORCE_WITHOUT_CONSENT, LATE_UPGRADE, START_PEER, LOST_FOR_GOOD])
+        .chain([SET_POLICY, PIN_NOW, NEED_FILES, FORCE_WITHOUT_CONSENT, START_PEER, PEER_MOVES, LOST_FOR_GOOD])
         .collect()
 }
 
@@ -574,6 +574,7 @@ impl FromStr for History {
             .into_iter()
             .chain([HOURLY, OTHER_STORAGE])
             .chain(variation::OPTIONS.map(|one| one.0))
+            .chain(variation::SURROUNDINGS.map(|one| one.0))
             .filter(|one| words.split(' ').any(|word| word == *one))
             .collect();
         ensure!(options.len() == words.split_whitespace().count(), "unknown option in{words}");

@@ -66,6 +66,8 @@ pub struct Judge {
     pub had_wrong_clock: bool,
     /// Whether a daemon has lost its journal, its exports and the passwords that it has known.
     pub has_lost_state: bool,
+    /// Whether the second pair may fail over, because gz is lost for good.
+    pub may_neighbour_move: bool,
     /// Whether an operator has declared the active site, or has set an image aside. Both keep an image.
     has_kept_image: bool,
     /// Such a run leaves its claim and volume at sh, which the next one uses.
@@ -183,6 +185,11 @@ impl Judge {
         self.has_newer_point &= !is_failover;
         self.approved_from = is_failover.then_some(from).or(self.approved_from);
         self.uploads.consents.push(consent);
+    }
+
+    /// The daemon at gz is moving the service, so an interruption is planned.
+    pub fn moved_by_peer(&mut self) {
+        (self.disturbed_at, self.diverged_at) = (now(), None);
     }
 
     pub fn changed_password(&mut self) {
@@ -476,7 +483,9 @@ impl Judge {
         for effect in world.ledger.since(self.effects) {
             self.effects += 1;
             let side = if effect.place == Side::A.name() { Side::A } else { Side::B };
-            neighbour::check_effect(&effect)?;
+            if !self.may_neighbour_move {
+                neighbour::check_effect(&effect)?;
+            }
             match effect.kind {
                 // The load balancer objects to every switch back, which a return must make.
                 Kind::Objection if effect.place != "lb" => bail!("forbidden: {} at {}", effect.detail, effect.place),

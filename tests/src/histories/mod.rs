@@ -13,6 +13,7 @@ mod outage;
 mod peer;
 mod play;
 pub mod scenario;
+mod second_pair;
 mod sites;
 mod uploads;
 

@@ -4,16 +4,20 @@
 
 use std::time::Duration;
 
-use anyhow::{anyhow, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use serde_json::{Value, json};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use understudy_agent::Watcher;
 use understudy_core::{Act, Next, ProtectionState, Record, Site, VolumeState};
 use understudy_fakes::effects::Kind;
 use understudy_fakes::side::Side;
 
-use super::machine::{Host, PEER_STATE, now};
-use super::play::{Play, is_idle, say};
+use super::machine::{Host, PEER_STATE, now, simulated};
+use super::play::{Play, SECOND, is_idle, say};
+
+/// Several times what a switchover takes.
+const MOVED_WITHIN: Duration = Duration::from_secs(300);
 
 impl Play<'_> {
     /// Does one thing at gz. Returns whether nothing is left to do there: its daemon calls the pair Protected, or nobody has asked for one.
@@ -54,6 +58,29 @@ impl Play<'_> {
             Err(refusal) => say(&format!("    refused: {refusal:#}")),
         }
         Ok(false)
+    }
+
+    /// Makes gz the standby, and lets its daemon move the service back by a switchover.
+    pub(super) async fn switch_over_from_gz(&self) -> anyhow::Result<()> {
+        self.follow_next().await?;
+        if !self.operator.hosts.borrow().iter().any(Host::is_peer) {
+            self.start_peer()?;
+            self.follow_next().await?;
+        }
+        let host = self.operator.hosts.borrow().len() - 1;
+        let pair = self.operator.status_at_gz(host).await.context("dead end: the daemon at gz does not answer")?;
+        simulated().has_promoted = true;
+        self.operator.enter("understudy switchover", &pair, host).await.context("dead end: gz refuses a switchover")?;
+        let limit = now() + MOVED_WITHIN;
+        while now() < limit {
+            self.judge.borrow_mut().moved_by_peer();
+            sleep(SECOND).await;
+            if self.operator.status_at_gz(host).await.is_some_and(|pair| is_idle(&pair)) {
+                break;
+            }
+        }
+        ensure!(self.sites.routed() == Side::A, "dead end: the switchover at gz has not moved the service");
+        Ok(())
     }
 
     pub(super) fn start_peer(&self) -> anyhow::Result<()> {
@@ -104,7 +131,10 @@ fn with_sites_swapped(mut all: Value) -> Value {
     swap(&mut all["clusters"], "primary", "standby");
     swap(&mut pair["nexus"], "primary", "standby");
     for target in pair["route"].as_array_mut().into_iter().flatten() {
-        swap(&mut target["webhook"]["read"], "expect", "before");
+        match target.get_mut("dns_update") {
+            Some(update) => swap(update, "from", "to"),
+            None => swap(&mut target["webhook"]["read"], "expect", "before"),
+        }
     }
     pair["witnesses"] = json!([]);
     (all["mode"], all["pairs"]) = (json!("confirm"), json!([pair]));

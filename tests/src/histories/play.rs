@@ -17,8 +17,8 @@ use understudy_core::{Act, Next, OperatorCommand, PairView, Phase, ProtectionSta
 use understudy_fakes::side::Side;
 
 use super::history::{
-    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LATE_UPGRADE, LOST_FOR_GOOD, MOVES, NEED_FILES,
-    PARTIAL_FAULTS, REMOVALS, SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
+    ACCIDENTS, CURES, History, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, LOST_FOR_GOOD, MOVES, NEED_FILES, PARTIAL_FAULTS,
+    PEER_MOVES, REMOVALS, SET_POLICY, START_PEER, TIME_PASSES, When, is_other_work, lasting_faults,
 };
 use super::judge::{CLOCK_ERROR, Judge, NOTICED_WITHIN, check_journal};
 use super::machine::{CallFault, Host, drive, now, simulated};
@@ -205,10 +205,6 @@ impl Play<'_> {
                 self.count("outage of a Protected pair");
                 self.await_failover().await?;
             }
-            // The daemon notices an upgrade within 20 s, which is sooner than a real Nexus starts.
-            if *act == "upgrade" && history.has("promote") {
-                sleep(25 * SECOND).await;
-            }
         }
         let is_lost = history.lines.last().is_some_and(|(_, act)| *act == LOST_FOR_GOOD)
             && self.sites.routed() == Side::A
@@ -232,7 +228,9 @@ impl Play<'_> {
             self.act(end).await?;
         }
         sleep(self.operator_comes_at.get().saturating_sub(now())).await;
+        self.judge.borrow_mut().may_neighbour_move = is_lost && self.sites.neighbour.is_some();
         let mut pair = self.follow_next().await?;
+        self.await_moved_neighbour().await?;
         // A copy of a full volume serves for a moment.
         if self.sites.is_nearly_full() {
             sleep(OPERATOR_COMES).await;
@@ -320,13 +318,13 @@ impl Play<'_> {
         let has_effect = match act {
             _ if is_end && !sites.faults.borrow_mut().remove(act) => false,
             LOST_FOR_GOOD => return Box::pin(self.act("power off")).await,
-            LATE_UPGRADE => return Box::pin(self.act("upgrade")).await,
             _ if act.starts_with("understudy ") => match self.operator.status().await {
                 Some((pair, host)) => self.enter(act, &pair, host).await,
                 None => false,
             },
             SET_POLICY => self.operator.set_policy().await,
             NEED_FILES => self.operator.expect_expired_files().await?,
+            PEER_MOVES => self.switch_over_from_gz().await.map(|()| true)?,
             START_PEER => self.start_peer().map(|()| true)?,
             "users delete a file" | "clean up" => self.act_as_user(act).await,
             _ if let Some((_, hours)) = TIME_PASSES.iter().find(|(name, _)| *name == act) => self.skip(*hours).await,

@@ -1,5 +1,6 @@
 //! The fake sites of one history with the settings of its daemons, and what happens to them. Start reading at [`Sites::up`].
 
+mod ingress;
 mod maintenance;
 mod neighbour;
 mod other_work;
@@ -55,6 +56,9 @@ pub struct Sites {
     node_id: String,
     /// The second target of the route.
     second_target: Option<lb::LoadBalancer>,
+    /// Whether the second target is a record in the name server instead.
+    has_dns: bool,
+    has_ingress: bool,
     witness: Option<Witness>,
     pub neighbour: Option<Neighbour>,
     other_work: OtherWork,
@@ -95,6 +99,9 @@ impl Sites {
         for side in Side::BOTH {
             world.ceph.change(side, |cluster| cluster.has_sessions = !history.has("no-python"));
             world.site(side).nexus.report_upgrades();
+            if has("blob-search") {
+                world.site(side).nexus.install_find();
+            }
             if history.has("no-read-only-mode") {
                 world.site(side).nexus.set_version(Version::V3_91, Header::Dropped);
             }
@@ -106,6 +113,8 @@ impl Sites {
         let sites = Self {
             node_id: world.a.nexus.volume().content().node_id,
             second_target: if has("two-targets") { Some(route::start_target(world, addresses).await?) } else { None },
+            has_dns: has("dns"),
+            has_ingress: has("ingress") && (has("statefulset") || has("deployment")),
             neighbour: Neighbour::up(&testbed).await?,
             witness: if has("auto") { Some(Witness::up(&testbed).await?) } else { None },
             other_work: OtherWork::default(),
@@ -150,8 +159,10 @@ impl Sites {
         a.kube.delete_all(|object| is_of_pair(object, "Nexus"));
         a.kube.until("Pod", &plan.namespace, &format!("{name}-0"), |pod| pod.is_none()).await;
         a.kube.put(&set).map_err(|refusal| anyhow!(refusal.message))?;
-        std::fs::write(self.testbed.directory.join("nexus.json"), set.to_string())?;
-        self.git.replace(set);
+        self.git.replace(set.clone());
+        self.create_ingress(Side::A)?;
+        let objects: Vec<String> = std::iter::once(set).chain(self.way_in()).map(|one| one.to_string()).collect();
+        std::fs::write(self.testbed.directory.join("nexus.json"), objects.join("\n---\n"))?;
         while !self.serves(Side::A).await {
             sleep(Duration::from_secs(1)).await;
         }
@@ -204,8 +215,8 @@ impl Sites {
             Some("Deployment") => pair["deploy"]["plural"] = json!("deployments"),
             _ => {}
         }
-        // The name server and its clients have clocks of their own.
-        pair["route"] = self.targets().map(|target| route::target_settings(&pair["route"][0], target)).collect();
+        pair["route"] = self.route_settings(&pair["route"]);
+        // The resolver of the users has a clock of its own.
         pair.as_object_mut().map(|pair| pair.remove("route_check"));
         let second = self.neighbour.as_ref().map(|neighbour| neighbour.settings(pair));
         if self.has_other_storage {
@@ -220,7 +231,7 @@ impl Sites {
         let site = self.world().site(side);
         // The two services of a switch have their own data.
         let has_their_data = self.is_switch || site.nexus.volume().read(|content| content.node_id == self.node_id);
-        has_their_data && site.nexus.takes_uploads().await && !site.kube.has("NetworkPolicy")
+        has_their_data && site.nexus.takes_uploads().await && !site.kube.has("NetworkPolicy") && self.is_published(side)
     }
 
     /// Whether sh has the copy, or holds a point.
@@ -265,8 +276,8 @@ impl Sites {
             "node is back" => ceph.reconnect_node(Side::A, &image),
             "mirror lags" => ceph.hold_sync(Some(1)),
             "mirror catches up" => ceph.hold_sync(None),
-            "route refuses" => self.targets().for_each(|target| target.set_fault(lb::Fault::Refuse)),
-            "route works" => self.targets().for_each(|target| target.set_fault(lb::Fault::None)),
+            "route refuses" => self.set_route_refusing(true),
+            "route works" => self.set_route_refusing(false),
             // The mistake is a route to a site that cannot serve. One to a Nexus that serves is a move by hand.
             "point the route to the other site"
                 if is_idle && self.serves(routed).await && !self.serves(routed.other()).await =>
@@ -402,6 +413,7 @@ impl Sites {
         let site = &self.world().b;
         site.kube.delete_all(|object| object["kind"] == "NetworkPolicy");
         site.nexus.end_read_only_mode();
+        self.create_ingress(Side::B).expect("its namespace is there");
     }
 
     /// Makes Nexus writable, or starts it.

@@ -4,6 +4,7 @@
 //! entry for each record set that changed. hickory implements the protocol; this module adds faults and the ledger.
 //! Start at [`Zone`]; the cache is [`Resolver`].
 
+mod machine_time;
 mod resolver;
 #[cfg(test)]
 mod tests;
@@ -29,6 +30,7 @@ use hickory_server::store::sqlite::SqliteZoneHandler;
 use hickory_server::zone_handler::{AxfrPolicy, Catalog, ZoneHandler, ZoneType};
 use tokio::net::{TcpListener, UdpSocket};
 
+use self::machine_time::MachineTime;
 pub use self::resolver::Resolver;
 use super::effects::{Kind, Ledger};
 
@@ -309,6 +311,6 @@ impl RequestHandler for Handler {
         'life1: 'async_trait,
         Self: 'async_trait,
     {
-        Box::pin(self.handle::<R, T>(request, response_handle))
+        Box::pin(self.handle::<R, MachineTime>(request, response_handle))
     }
 }

@@ -11,6 +11,7 @@ use hyper::body::Incoming;
 use serde_json::{Value, json};
 
 use super::access::Identity;
+use super::blob_search;
 use super::change::{self, Outcome, PatchKind, WriteOptions};
 use super::resource::Target;
 use super::select::Selector;
@@ -19,6 +20,7 @@ use super::store::Key;
 use super::streams::{self, Stream};
 use super::{Server, watching};
 use crate::effects::Kind;
+use crate::nexus::Nexus;
 use crate::web::{self, Answer};
 
 /// The default timeout of a watch. Source: `--min-request-timeout`.
@@ -112,15 +114,22 @@ fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
     let nexus_of_pod = target.name.as_ref().and_then(|pod| server.nexus_in(pod));
     let wanted = match (target.subresource.as_deref(), port) {
         // A drill finds an empty volume.
-        (Some("exec"), _) if query.contains("walked") => Stream::Output("#walked 0 0 0 1\n"),
+        (Some("exec"), _) if query.contains("walked") => Stream::Output("#walked 0 0 0 1\n".into()),
         (Some("exec"), _) if query.contains("stat+-f") => {
-            Stream::Output(nexus_of_pod.map_or("", |nexus| nexus.free_space()))
+            Stream::Output(nexus_of_pod.map_or("", |nexus| nexus.free_space()).into())
         }
         (Some("exec"), _) if query.contains("is_writable") => {
-            Stream::Output(nexus_of_pod.map_or("", |nexus| nexus.unwritable_stores()))
+            Stream::Output(nexus_of_pod.map_or("", |nexus| nexus.unwritable_stores()).into())
         }
         (Some("exec"), _) if query.contains("sync+-f") && !query.contains("frozen.marker") => Stream::Sync,
-        (Some("exec"), _) => Stream::Program,
+        (Some("exec"), _) => {
+            let search = |nexus: &&Arc<Nexus>| nexus.volume().read(|content| blob_search::output(query, content));
+            nexus_of_pod
+                .iter()
+                .filter(|nexus| nexus.has_find())
+                .find_map(search)
+                .map_or(Stream::Program, Stream::Output)
+        }
         (Some("portforward"), Some(port)) => Stream::Port(port),
         _ => return Refusal::bad_request("neither exec nor portforward").answer(),
     };

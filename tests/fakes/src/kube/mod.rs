@@ -7,6 +7,7 @@
 pub mod access;
 mod api;
 pub mod binder;
+mod blob_search;
 pub mod change;
 mod fields;
 pub mod operator;

@@ -27,13 +27,13 @@ const PROTOCOL: &str = "v4.channel.k8s.io";
 const STATUS: u8 = 3;
 
 /// What a pod is asked for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Stream {
     Program,
     /// It ends once the volume takes writes.
     Sync,
     /// A script that prints this.
-    Output(&'static str),
+    Output(String),
     Port(u16),
 }
 

@@ -130,6 +130,8 @@ struct State {
     header: Header,
     /// The path of its one blob store.
     blobs: String,
+    /// Whether its blob store can be searched in its pod.
+    has_find: bool,
 }
 
 impl State {
@@ -183,6 +185,7 @@ impl Nexus {
             reports_upgrades: false,
             header: Header::default(),
             blobs: "default".into(),
+            has_find: false,
         };
         let process = Arc::new(Process {
             name: name.to_owned(),
@@ -318,6 +321,15 @@ impl Nexus {
     /// From now on, each release by which the tag of its image is above 3.71 raises the version that it reports.
     pub fn report_upgrades(&self) {
         self.process.lock().reports_upgrades = true;
+    }
+
+    /// From now on, its blob store can be searched in its pod.
+    pub fn install_find(&self) {
+        self.process.lock().has_find = true;
+    }
+
+    pub(crate) fn has_find(&self) -> bool {
+        self.process.lock().has_find
     }
 
     pub(crate) fn set_image_release(&self, release: Option<u32>) {

@@ -13,6 +13,9 @@ use super::{
 /// More words of the first line, with their odds.
 pub const OPTIONS: [(&str, u64); 4] = [("auto", 12), ("two-targets", 15), ("two-pairs", 10), ("older-points", 15)];
 
+/// Options that change no line. They have their own dice too.
+pub const SURROUNDINGS: [(&str, u64); 3] = [("dns", 20), ("ingress", 25), ("blob-search", 50)];
+
 /// `is_away`: whether the service is probably at sh after the last line.
 pub(super) fn vary(history: &mut History, seed: u64, is_away: bool) {
     if history.has("switch") {
@@ -21,6 +24,8 @@ pub(super) fn vary(history: &mut History, seed: u64, is_away: bool) {
     let mut dice = Dice { rng: Rng::new(seed, 1), history };
     let options: Vec<_> = OPTIONS.iter().filter(|(_, odds)| dice.rng.chance(*odds)).map(|one| one.0).collect();
     dice.history.options.extend(options);
+    let mut rng = Rng::new(seed, 11);
+    dice.history.options.extend(SURROUNDINGS.iter().filter(|(_, odds)| rng.chance(*odds)).map(|one| one.0));
     // It stays the last line.
     let mut loss = dice.history.lines.pop_if(|(_, act)| *act == LOST_FOR_GOOD);
     dice.maintenance();

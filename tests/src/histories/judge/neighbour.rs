@@ -10,7 +10,7 @@ use super::{Judge, NOTICED_WITHIN};
 impl Judge {
     /// Its users are served at gz whenever that site works, whatever happens to the first pair.
     pub(super) fn check_neighbour(&mut self, sites: &Sites, takes_uploads: bool) -> anyhow::Result<()> {
-        let Some(neighbour) = &sites.neighbour else { return Ok(()) };
+        let Some(neighbour) = sites.neighbour.as_ref().filter(|_| !self.may_neighbour_move) else { return Ok(()) };
         ensure!(neighbour.balancer.active() == Side::A.name(), "disturbed neighbour: its route was switched");
         // Behind a cut link the controllers are frozen, and may not have started it yet.
         let should_serve = !sites.lacks("power on") && !sites.lacks("link on") && !sites.is_ceph_hung();

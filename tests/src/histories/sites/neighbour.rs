@@ -1,4 +1,4 @@
-//! A second pair in the same daemon, clusters and pool. No act concerns it, and nobody approves its failover. Start reading at
+//! A second pair in the same daemon, clusters and pool. No act concerns it, and it fails over only if gz is lost for good. Start reading at
 //! [`Neighbour::up`].
 
 use std::os::unix::fs::PermissionsExt as _;

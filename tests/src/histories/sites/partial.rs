@@ -72,7 +72,7 @@ impl Sites {
             }
             "the ingress dies" if is_idle => return nexus.set_ingress_down(true),
             "an administrator sets the read-only mode" if is_idle => return nexus.set_read_only_mode(),
-            "one target points back" if routed == Side::B && self.second_target.is_some() => {
+            "one target points back" if routed == Side::B && self.targets().count() > 1 => {
                 self.switch_target_by_hand(1, Side::A);
             }
             _ => return false,
