@@ -7,3 +7,4 @@ pub mod inbox;
 pub mod lease;
 pub mod pair;
 pub mod status;
+pub mod status_texts;

@@ -6,7 +6,6 @@ pub mod metrics;
 pub mod observe;
 pub mod otlp;
 pub mod recent;
-pub mod status_texts;
 
 use std::io::IsTerminal;
 

@@ -26,9 +26,9 @@ use crate::replica::Replica;
 use crate::resources::access::Access;
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
+use crate::resources::status_texts::StatusTexts;
 use crate::store::journal::earlier::Integrity;
 use crate::store::report;
-use crate::telemetry::status_texts::StatusTexts;
 
 /// A promote begins within milliseconds after its permit. If it takes longer it asks again, since the active site may be back (S2).
 const PROMPTLY: Duration = Duration::from_secs(2);

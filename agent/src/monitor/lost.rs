@@ -153,7 +153,9 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
         let until = moved_at.saturating_add(CLOCK_SLACK)?.saturating_add(clock_error)?;
         outcome = match damaged(ctx, &new, Wanted::between(since, until), moved_at).await {
             Ok((list, arrived)) => {
-                arrived.save(state, &last.run)?;
+                if let Err(error) = arrived.save(state, &last.run) {
+                    tracing::warn!(run = %last.run, "files that users delete from now on will count as lost: {error}");
+                }
                 lost.damaged = Some(list);
                 save(state, &last.run, &lost).await
             }
@@ -289,7 +291,11 @@ async fn only_at(
                 true => is_intact(new, &asset).await? != Some(false),
                 false => new.known(&asset.name()).await?.is_some_and(is_same),
             };
-            if !is_there && arrived.has(&asset) {
+            // A file that is still listed with that content, and does not download, was not changed by a user.
+            if !is_there
+                && arrived.has(&asset)
+                && new.known(&asset.name()).await.is_ok_and(|known| !known.is_some_and(is_same))
+            {
                 list.changed_since += 1;
                 continue;
             }

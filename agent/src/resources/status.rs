@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use crate::replica::{Replica, ReplicaRole};
-use crate::telemetry::status_texts::StatusTexts;
+use crate::resources::status_texts::StatusTexts;
 
 /// One for the process, shared by its tasks.
 #[derive(Debug)]

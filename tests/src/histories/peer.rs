@@ -34,6 +34,11 @@ impl Play<'_> {
             say(&format!("=== at gz: {kind} {object} is deleted"));
             self.sites.world().a.kube.delete_all(|one| one["kind"] == **kind && one["metadata"]["name"] == **object);
         }
+        // The error of a drill says so.
+        if json!(pair).to_string().contains("publishes the prepared Nexus: delete it") {
+            say("=== at gz: the Ingress is deleted");
+            self.sites.world().a.kube.delete_all(|one| one["kind"] == "Ingress");
+        }
         // The refusal of a plain `reprotect` names it.
         let set_aside = match pair.reading.as_ref().map(|reading| &reading.sites.local.volume) {
             Some(VolumeState::Other { image: Some(image) }) => format!("understudy reprotect --set-aside {image}"),

@@ -16,9 +16,9 @@ use understudy_core::{OperatorCommand, PairId, PairName, Record, Refusal, Reques
 use super::*;
 use crate::http::bodies::Status;
 use crate::resources::handle::{LoopRequest, channel};
+use crate::resources::status_texts::StatusTexts;
 use crate::samples::{self, failover};
 use crate::store::journal::Journal;
-use crate::telemetry::status_texts::StatusTexts;
 
 mod approvals;
 mod crowd;
@@ -45,7 +45,10 @@ async fn everything_is_served_on_the_local_socket() {
     }
     let (_, body) = daemon.get("/v1/status").await;
     let status: Status = serde_json::from_str(&body).unwrap();
-    assert_eq!((status.site.as_str(), &status.view), ("standby-b", &samples::view()));
+    let mut served = samples::view();
+    // Only the web UI gets them.
+    served.pairs[0].allowed.clear();
+    assert_eq!((status.site.as_str(), &status.view), ("standby-b", &served));
     assert_eq!(status.progress[&PairName::from("nexus")][&Step::Deploy], "2 of 3 pods");
     assert!(daemon.get("/metrics").await.1.contains("understudy_verdict"));
 }

@@ -123,6 +123,7 @@ fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
         let outage = request().outage.unwrap();
         pair.protection.outage = Some(understudy_core::OutageFacts { cause: "www is down".into(), ..outage });
         (pair.gates, pair.automatic) = (vec![], vec![]);
+        pair.allowed.retain(|command| matches!(command, OperatorCommand::Silence { .. }));
     });
 
     let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));

@@ -128,6 +128,8 @@ pub struct Account {
     evidence: Option<Evidence>,
     /// When the run got its authority, and what it could lose then.
     decided: Option<(i64, LossBound)>,
+    /// Of a restore: the highest clock error until Nexus was stopped. The clock that has dated its point may have been corrected since.
+    clock_error_ms: Option<u64>,
     tries: BTreeMap<Step, u32>,
     answers: Vec<Answered>,
     timeline: Vec<Moment>,
@@ -156,6 +158,7 @@ impl Account {
             drill: None,
             evidence: None,
             decided: None,
+            clock_error_ms: None,
             tries: BTreeMap::new(),
             answers: vec![],
             timeline: vec![],
@@ -196,6 +199,9 @@ impl Account {
     fn add(&mut self, entry: &Entry) {
         let began = *self.began.get_or_insert(entry.at);
         self.outage.see(entry);
+        if self.run().is_some_and(|run| run.kind.is_restore() && !run.is_done(Step::ShutDown)) {
+            self.clock_error_ms = self.clock_error_ms.max(self.pair.clock_error_ms);
+        }
         match &entry.record {
             // A verdict that changed while the run was under way did not lead to it.
             Record::Verdict { to: Verdict::SiteDown, .. } if self.run().is_none_or(Run::is_preparing) => {
@@ -297,7 +303,7 @@ impl Account {
                 at_decision,
                 bound: self.bound(state),
                 points: state.points.clone(),
-                clock_error_ms: self.pair.clock_error_ms,
+                clock_error_ms: self.clock_error_ms(),
             },
             fence: state.fence.clone(),
             old_site: self.old_site.report(),
@@ -311,14 +317,16 @@ impl Account {
         })
     }
 
+    fn clock_error_ms(&self) -> Option<u64> {
+        self.pair.clock_error_ms.map(|ms| ms.max(self.clock_error_ms.unwrap_or(0)))
+    }
+
     /// Users go on working after a restore has cloned its point, until it has stopped Nexus.
     fn bound(&self, run: &Run) -> Option<LossBound> {
         let bound = loss_until_takeover(run)?;
         match run.entry(Step::ShutDown).map(|entry| &entry.status) {
             None => Some(bound),
-            Some(StepStatus::Done { at, .. }) => {
-                Some(loss_until(run, &run.points, at.wall_ms, self.pair.clock_error_ms))
-            }
+            Some(StepStatus::Done { at, .. }) => Some(loss_until(run, &run.points, at.wall_ms, self.clock_error_ms())),
             Some(_) => None,
         }
     }
