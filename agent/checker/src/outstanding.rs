@@ -58,10 +58,10 @@ impl LeftStops {
                 result: StepResult::Done { .. },
                 ..
             } if !self.kind.is_return() => drop(self.by.remove(run)),
-            Record::RunEnded { ending, .. } if self.kind == RunKind::Restart => {
-                if !matches!(ending, Ending::Abandoned { by: Actor::Daemon, .. }) {
-                    self.clear();
-                }
+            Record::RunEnded { ending, .. }
+                if self.kind == RunKind::Restart && !matches!(ending, Ending::Abandoned { by: Actor::Daemon, .. }) =>
+            {
+                self.clear();
             }
             Record::WritesResumed { site, .. } => {
                 let is_stopping = has_open_run && self.kind.plan().planned;

@@ -17,7 +17,7 @@ pub(super) fn renew(pair: &mut Effects<'_>) {
     renew_recheck(pair);
 }
 
-fn forward_run<'p>(durable: &'p DurablePair) -> Option<&'p Run> {
+fn forward_run(durable: &DurablePair) -> Option<&Run> {
     durable.open_run().filter(|run| run.phase == Phase::Forward)
 }
 

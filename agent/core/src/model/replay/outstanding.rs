@@ -27,10 +27,11 @@ impl DurablePair {
                 self.outstanding.open_restriction(Site::Remote, key, restriction);
             }
             // An operator who ends a restart does its work by hand. Otherwise the next one would begin at once.
-            Record::RunEnded { ending, .. } if self.run.as_ref().is_some_and(|run| run.kind == RunKind::Restart) => {
-                if !matches!(ending, Ending::Abandoned { by: Actor::Daemon, .. }) {
-                    self.outstanding.close_by_writes(Site::Remote);
-                }
+            Record::RunEnded { ending, .. }
+                if self.run.as_ref().is_some_and(|run| run.kind == RunKind::Restart)
+                    && !matches!(ending, Ending::Abandoned { by: Actor::Daemon, .. }) =>
+            {
+                self.outstanding.close_by_writes(Site::Remote);
             }
             // A return has switched the route, and only cleans up from here on.
             Record::RoleChanged { role: Role::AtRemote, .. }
@@ -63,10 +64,10 @@ impl DurablePair {
         match record {
             Record::Intent { step, .. } => outstanding.begin_step(run, *step),
             Record::Noted { step, key, .. } => outstanding.open_by_note(run, *step, key),
-            Record::Outcome { step, result: StepResult::Done { detail, .. }, .. } => {
-                if !legacy::has_left_restricted(detail) {
-                    outstanding.finish_step(run, *step);
-                }
+            Record::Outcome { step, result: StepResult::Done { detail, .. }, .. }
+                if !legacy::has_left_restricted(detail) =>
+            {
+                outstanding.finish_step(run, *step);
             }
             Record::Outcome {
                 step,
