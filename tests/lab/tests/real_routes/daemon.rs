@@ -42,11 +42,6 @@ pub async fn goes_there_and_back(recipe: &str, get: &dyn Fn() -> String, values:
     play(recipe, get, &[values[1], values[0]], None, None).await;
 }
 
-/// The same for a recipe of which the manual says that `return` cannot switch it back.
-pub async fn goes_there(recipe: &str, get: &dyn Fn() -> String, value: &str) {
-    play(recipe, get, &[value], None, None).await;
-}
-
 /// The daemon is killed while the answer to each write is held.
 ///
 /// - `kubeconfig`: of the standby's cluster, if the route needs one.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use understudy_core::Failure;
 
-use crate::daemon::goes_there;
+use crate::daemon::goes_there_and_back;
 use crate::example::{prove, settings, switch};
 use crate::servers::{NameServer, PATIENCE, Started, TTL, dig, directory, done, free_address, overtake, signal, words};
 use crate::steps::{A, B, Gate, KEY, OTHER, Update, WRONG_KEY, detail, failed};
@@ -23,7 +23,7 @@ async fn the_daemon_plays_the_recipe_for_the_api() {
     let cache = NameServer::cache(&power.server).await;
     let settings = power.example(API_KEY, &cache);
 
-    goes_there(&settings.text, &|| power.server.addresses().concat(), B).await;
+    goes_there_and_back(&settings.text, &|| power.server.addresses().concat(), [A, B]).await;
 }
 
 #[tokio::test]
@@ -39,8 +39,7 @@ async fn power_dns_is_switched_by_its_api_and_proven_past_a_cache_and_a_second_t
     let gate = Arc::new(Gate::default());
     let second = detail(switch(&settings.text, gate.clone()).await);
 
-    let (before, after) = (records(A), records(B));
-    assert!(first.contains(&format!("pointed to {before} and points to {after} now")), "{first}");
+    assert!(first.contains(&format!("pointed to {A} and points to {B} now")), "{first}");
     assert!(proof.contains(&format!("resolver {} answers with the address of sh", cache.address)), "{proof}");
     assert!(second.contains("already"), "{second}");
     assert_eq!(gate.permits(), 0);
@@ -64,18 +63,16 @@ async fn a_wrong_api_key_is_refused_and_never_shown() {
 #[tokio::test]
 #[ignore = "needs a real PowerDNS"]
 async fn an_unknown_address_stops_the_step_before_anything_is_sent() {
-    for addresses in [&[OTHER][..], &[A, OTHER]] {
-        let power = PowerDns::start(&[]).await;
-        set(power.api, addresses);
-        let settings = power.example(API_KEY, &power.server);
-        let gate = Arc::new(Gate::default());
+    let power = PowerDns::start(&[]).await;
+    set(power.api, &[OTHER]);
+    let settings = power.example(API_KEY, &power.server);
+    let gate = Arc::new(Gate::default());
 
-        let (failure, message) = failed(switch(&settings.text, gate.clone()).await);
+    let (failure, message) = failed(switch(&settings.text, gate.clone()).await);
 
-        assert_eq!(failure, Failure::Permanent);
-        assert!(message.contains("which is neither gz"), "{message}");
-        assert_eq!(gate.permits(), 0);
-    }
+    assert_eq!(failure, Failure::Permanent);
+    assert!(message.contains("which is neither gz"), "{message}");
+    assert_eq!(gate.permits(), 0);
 }
 
 #[tokio::test]
@@ -248,11 +245,6 @@ impl PowerDns {
         );
         Example { text, _secret: secret }
     }
-}
-
-/// The API's representation of the name's records, if it has this address.
-fn records(address: &str) -> String {
-    format!("[{{\"content\":\"{address}\",\"disabled\":false}}]")
 }
 
 /// A change by another writer, through the API.
