@@ -7,15 +7,18 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
+use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::holders::{Holder, names_of, points_of};
 use understudy_clients::rbd::{Cli, RbdError};
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
-use understudy_core::{ImageName, RecoveryPoint};
+use understudy_core::{ImageName, Note, RecoveryPoint, Step};
 
+use crate::context::json_note;
 use crate::k8s::node_fit::maps_parents;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::watch::Watched;
 use crate::rbd::images::exists;
+use crate::rbd::mirror::Mirror;
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
 
@@ -44,6 +47,36 @@ pub(crate) async fn follow(
         }
     }
     held
+}
+
+/// The note with the point that a return by promotion holds.
+const HELD: Note<RecoveryPoint> = json_note("held-point");
+
+/// Takes a recovery point of the image at this site, whose Nexus has stopped, and holds it. Once the roles are swapped, the mirror
+/// repeats a deletion of the other site's image here, and the regular points begin only later.
+pub(crate) async fn hold_before_return(ctx: &Context) -> Result<(), StepError> {
+    let [image] = &ctx.input.images[..] else { return Ok(()) };
+    let point = ctx.noted(HELD)?.unwrap_or(RecoveryPoint { taken_ms: wall_ms() });
+    ctx.note(HELD, &point).await?;
+    let (here, there, gate) = (ctx.local(), ctx.remote(), &*ctx.gate);
+    // The mirror snapshot of the demotion carries it to the other site.
+    Mirror::of(&here, &there, image, gate)?.until_room(ctx.stall_limit()).await?.snapshot(&point.to_string()).await?;
+    let mut holders = here.rbd()?.holders(image).await?;
+    hold(ctx, image, &mut holders, (&[point], &BTreeSet::new()), &[point], gate).await
+}
+
+/// Releases that point after the return was cancelled. Its snapshot expires like any other point. A failure is a warning, because users
+/// wait for Nexus.
+pub(crate) async fn release_after_return(ctx: &Context) -> Result<(), StepError> {
+    let (Some(point), [image]) = (ctx.noted_by(Step::Stop, HELD)?, &ctx.input.images[..]) else { return Ok(()) };
+    let (cli, holder) = (ctx.local_rbd()?, Holder { point, is_pinned: false });
+    if let Err(error) = release(&cli, image, holder, &*ctx.gate).await {
+        tracing::warn!("{} was not released: {}", holder.name(image), error.with_causes());
+    }
+    match cli.holders(image).await {
+        Ok(holders) if holders.contains(&holder) => warn_of_held(ctx, &ctx.local(), image).await,
+        _ => Ok(()),
+    }
 }
 
 async fn hold(

@@ -3,6 +3,7 @@
 use understudy_core::{DemotionUndo, Site};
 
 use super::roles;
+use crate::rbd::held;
 use crate::rbd::images::exists;
 use crate::route::current;
 use crate::{Context, Move, StepDone, StepError};
@@ -37,6 +38,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if has_demoted {
         roles::promote(ctx, &from).await?;
     }
+    held::release_after_return(ctx).await?;
     from.resume_writes(ctx).await.map(StepDone::with_detail)
 }
 

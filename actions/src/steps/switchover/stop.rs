@@ -1,10 +1,10 @@
-//! Step `stop`: saves a copy of Nexus' resource, then stops Nexus at the source site.
+//! Step `stop`: saves a copy of Nexus' resource, then stops Nexus at the source site. A return then holds a recovery point.
 
 use understudy_core::Step;
 use understudy_core::note::BEGUN;
 
 use crate::exports::follow_upgrade;
-use crate::rbd::claims;
+use crate::rbd::{claims, held};
 use crate::workload::{data_version, version};
 use crate::{Context, Move, StepDone, StepError};
 
@@ -32,5 +32,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
         ctx.note(BEGUN, &from.name().into()).await?;
     }
-    from.stop_for_move(ctx).await.map(StepDone::with_detail)
+    let stopped = from.stop_for_move(ctx).await?;
+    if ctx.input.kind.is_return() && ctx.pair.takes_points() {
+        held::hold_before_return(ctx).await?;
+    }
+    Ok(StepDone::with_detail(stopped))
 }
