@@ -61,10 +61,9 @@ impl<'a> Site<'a> {
         Ok(App { site: self.clone(), settings, api: api_of(address, settings).await?, forward: JoinSet::new() })
     }
 
-    /// The version that its Nexus reports, such as `3.71.0`. `None` if it does not answer, or a proxy hides it.
+    /// [`App::reported_version`] at the address of the site.
     pub(crate) async fn nexus_version(&self) -> Option<String> {
-        let version = timeout(ANSWER_WITHIN, self.app().await.ok()?.api.version()).await.ok()?.ok()??;
-        version.split(['-', ' ']).next().map(str::to_owned)
+        self.app().await.ok()?.reported_version().await
     }
 
     /// Whether its Nexus takes writes.
@@ -83,6 +82,12 @@ impl App<'_> {
     /// The same Nexus, on data that may be older than the password.
     pub(crate) fn on_older_data(self) -> Self {
         Self { api: self.api.with_earlier_passwords(passwords::earlier(self.site.ctx)), ..self }
+    }
+
+    /// The version that it reports, such as `3.71.0`. `None` if it does not answer, or a proxy hides it.
+    pub(crate) async fn reported_version(&self) -> Option<String> {
+        let version = timeout(ANSWER_WITHIN, self.api.version()).await.ok()?.ok()??;
+        version.split(['-', ' ']).next().map(str::to_owned)
     }
 
     /// The same Nexus, for a check that is repeated.

@@ -44,6 +44,7 @@ pub(crate) struct Recorded {
 impl Recorded {
     pub(crate) async fn read(site: &Site<'_>, image: &ImageName, point: &str) -> Result<Self, StepError> {
         let writer = Record::read(site, image).await?.at(time_of(point)).cloned();
+        let writer = writer.filter(|writer| writer.tagged_release().is_some());
         Ok(Self { writer, newest: marks::newest_nexus(&site.rbd()?, image).await? })
     }
 
@@ -96,7 +97,7 @@ pub(crate) fn choose(site: &Site<'_>, found: Value, data: Data<'_>) -> Result<Ch
     let (change, kept) = match data {
         Data::Own => (None, None),
         Data::OfPoint => (version::revert(ctx, &mut resource)?, None),
-        Data::WrittenBy(Writer { image, resource: source }) => {
+        Data::WrittenBy(Writer { image, resource: source, .. }) => {
             let change =
                 format!("Nexus at {name} starts in the version of {image}, which has written the recovery point");
             (version::set_release(&ctx.pair, &mut resource, (image, source), true).then_some(change), None)

@@ -20,6 +20,7 @@ use crate::k8s::lease::Versions;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
 use crate::k8s::{pod_fault, pods};
+use crate::nexus::App;
 use crate::rbd::{beside_writer, change_again, claims};
 use crate::{Context, Gatekeeper, ReadContext, Site, StepError};
 
@@ -38,26 +39,38 @@ pub(crate) struct Writer {
     pub image: String,
     /// The [fields of its resource](version::only) that select a version.
     pub resource: Value,
+    /// The version that Nexus has reported, if the tag names none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported: Option<String>,
 }
 
 impl Writer {
     pub(crate) fn release(&self) -> Option<Release> {
+        self.tagged_release().or_else(|| Release::of_tag(self.reported.as_ref()?))
+    }
+
+    /// Only a version in the tag can be written into a resource.
+    pub(crate) fn tagged_release(&self) -> Option<Release> {
         Release::of_image(&self.image)
     }
 
     /// Whether its tag is a version of something else. Releases up to 0.4.0 recorded any pod on the PVC, such as a backup from `alpine:3.20`.
     fn is_other_program(&self) -> bool {
-        self.release().is_some_and(|release| !version::is_image_of_nexus(&self.image, release, &self.resource))
+        self.tagged_release().is_some_and(|release| !version::is_image_of_nexus(&self.image, release, &self.resource))
     }
 
     /// Whether its resource does not name its version.
     pub(crate) fn is_chosen_by_operator(&self) -> bool {
-        self.release().is_some_and(|release| !version::names(&self.resource, release))
+        self.tagged_release().is_some_and(|release| !version::names(&self.resource, release))
     }
 
     /// Refuses a Nexus from `image` at `site` on its data, if that is an older one.
     pub(crate) fn refuse_older(&self, image: &str, site: &str) -> Result<(), StepError> {
-        match Release::of_image(image).zip(self.release()) {
+        self.refuse_older_release(Release::of_image(image), site)
+    }
+
+    fn refuse_older_release(&self, found: Option<Release>, site: &str) -> Result<(), StepError> {
+        match found.zip(self.release()) {
             Some((found, needed)) if found.is_older_than(needed) => Err(StepError::of_fault(
                 Some(StepFault::OlderNexus),
                 format!(
@@ -148,6 +161,12 @@ impl Record {
     /// A newer Nexus may change the data from its start. Any other counts once it is ready.
     pub(crate) fn follow(&mut self, since_ms: i64, running: Option<Running>) {
         let Some(Running { writer, is_ready, .. }) = running else { return };
+        // A Nexus that has not answered this time is at least as new as it has reported before.
+        let is_unread =
+            |last: &Writer| writer.reported.is_none() && last.reported.is_some() && last.image == writer.image;
+        if self.last().is_some_and(is_unread) {
+            return;
+        }
         let both = self.last().and_then(Writer::release).zip(writer.release());
         if is_ready || both.is_some_and(|(last, new)| last.is_older_than(new)) {
             self.append(since_ms, Some(writer));
@@ -214,10 +233,21 @@ pub(crate) async fn running(site: &Site<'_>) -> Option<Running> {
         };
         let Shell { pod, container, .. } = sorted.container_where(has_started)?;
         let PodTemplate { image, pinned_image: pinned, .. } = PodTemplate::of(pod, container);
-        let writer = Writer { image, resource: version::only(&json!(resource?)) };
+        let writer = Writer { image, resource: version::only(&json!(resource?)), reported: None };
         Some(Running { writer, is_ready: pods::is_ready(pod), pinned })
     };
-    timeout(POD_WITHIN, Box::pin(read)).await.ok()?
+    let mut running = timeout(POD_WITHIN, Box::pin(read)).await.ok()??;
+    if running.is_ready && running.writer.tagged_release().is_none() {
+        running.writer.reported = Box::pin(site.nexus_version()).await;
+    }
+    Some(running)
+}
+
+/// Refuses `app` if it reports an older version than the one that has written its volume at `site`. A tag without a
+/// version shows that only after the start.
+pub(crate) async fn refuse_older_reported(site: &Site<'_>, app: &App<'_>) -> Result<(), StepError> {
+    let Some(writer) = of_volume(site).await?.filter(|writer| writer.reported.is_some()) else { return Ok(()) };
+    writer.refuse_older_release(app.reported_version().await.as_deref().and_then(Release::of_tag), site.name())
 }
 
 /// The writer of the data that the claim of Nexus at `site` leads to.
@@ -276,7 +306,7 @@ mod tests {
     use super::*;
 
     fn seen(record: &mut Record, since_ms: i64, tag: &str, is_ready: bool) {
-        let writer = Writer { image: format!("nexus3:{tag}"), resource: Value::Null };
+        let writer = Writer { image: format!("nexus3:{tag}"), resource: Value::Null, reported: None };
         record.follow(since_ms, Some(Running { writer, is_ready, pinned: None }));
     }
 
@@ -311,6 +341,22 @@ mod tests {
     }
 
     #[test]
+    fn a_tag_without_a_version_gets_the_version_that_nexus_last_reported() {
+        let mut record = Record::default();
+
+        for (at, reported) in [(10, Some("3.71.0")), (20, Some("3.76.1")), (30, None)] {
+            let writer =
+                Writer { image: "nexus3:latest".into(), resource: Value::Null, reported: reported.map(Into::into) };
+            record.follow(at, Some(Running { writer, is_ready: true, pinned: None }));
+        }
+
+        let stored: Record = serde_json::from_value(json!(record)).unwrap();
+        assert_eq!([15, 25, 35].map(|at| release_at(&stored, at)), ["3.71.0", "3.76.1", "3.76.1"]);
+        let is_refused = |found| stored.last().unwrap().refuse_older_release(Release::of_tag(found), "sh").is_err();
+        assert_eq!(["3.71.0-06 (OSS)", "3.76.1-01 (OSS)"].map(is_refused), [true, false]);
+    }
+
+    #[test]
     fn a_point_after_the_clock_was_set_back_gets_the_newest_version() {
         let mut record = Record::default();
 
@@ -340,7 +386,7 @@ mod tests {
 
     #[test]
     fn only_a_tag_that_names_an_older_nexus_is_refused() {
-        let writer = Writer { image: "hub:5000/nexus3:3.76.1-java17".into(), resource: Value::Null };
+        let writer = Writer { image: "hub:5000/nexus3:3.76.1-java17".into(), resource: Value::Null, reported: None };
 
         let refused = ["n:3.9.0", "n:3.76.0@sha256:1", "n:3.76", "n:3.100.0", "n:1.2", "n:latest", "n@sha256:3"]
             .map(|image| writer.refuse_older(image, "sh").is_err());

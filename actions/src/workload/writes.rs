@@ -126,7 +126,8 @@ impl Site<'_> {
         input.outstanding.resumed_by(input.kind, &input.run, input.step) == Some(self.side())
     }
 
-    fn side(&self) -> Side {
+    /// Which of the two sites it is, in the terms of the core.
+    pub(crate) fn side(&self) -> Side {
         if self.is_local { Side::Local } else { Side::Remote }
     }
 }

@@ -18,7 +18,7 @@ use crate::nexus::read_only::READ_ONLY;
 use crate::nexus::second_instance::Layout;
 use crate::nexus::verify::Summary;
 use crate::nexus::{App, last_write, log};
-use crate::workload::data_version::time_of;
+use crate::workload::data_version::{refuse_older_reported, time_of};
 use crate::{Context, StepDone, StepError};
 
 /// The note with the tasks that ran when Nexus started.
@@ -40,7 +40,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let observe = async {
         let app = ctx.local().isolated_app(&bundle).await?.with_downloads_within(within);
         let pod = Layout::read(ctx.standby()?, &bundle).await;
-        Ok::<_, StepError>((of_nexus(ctx, &app, pod.as_ref(), deadline).await?, app))
+        let summary = of_nexus(ctx, &app, pod.as_ref(), deadline).await?;
+        Box::pin(refuse_older_reported(&ctx.local(), &app)).await?;
+        Ok::<_, StepError>((summary, app))
     };
     let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
     let checked = timeout_at(deadline, observe).await.map_err(late);
