@@ -107,11 +107,12 @@ impl App<'_> {
         diverged: Divergence,
         mode: Carry,
     ) -> Result<StepDone, StepError> {
-        let diverged = diverged.by_our_clock(ahead(&self.api).await?);
+        let ahead = ahead(&self.api).await?;
+        let times = [diverged.by_our_clock(ahead), diverged.end_of_shared_writes(ahead)];
         let source = self.site.clone();
         let copier = Copier::new(ctx, self, target).await?;
         let Totals { copied, replaced, there, left, list: path } =
-            under_lease::hold(&*ctx.gate, "the files", Box::pin(copy_all(&copier, diverged, mode))).await?;
+            under_lease::hold(&*ctx.gate, "the files", Box::pin(copy_all(&copier, times, mode))).await?;
         let mut detail = format!("files copied to {}: {copied}, there already: {there}", target.name());
         if left > 0 {
             let warning =
@@ -128,10 +129,14 @@ impl App<'_> {
     }
 }
 
-/// - `diverged`: by our own clock.
-async fn copy_all(copier: &Copier<'_>, diverged: Timestamp, mode: Carry) -> Result<Totals, StepError> {
+/// - `diverged`, `shared_until`: from when on the old site and the target may have writes of their own, by our clock.
+async fn copy_all(
+    copier: &Copier<'_>,
+    [diverged, shared_until]: [Timestamp; 2],
+    mode: Carry,
+) -> Result<Totals, StepError> {
     let Copier { ctx, from, to } = copier;
-    let (wanted, at_target) = (since_then(&from.api, diverged).await?, by_clock_of(&to.api, diverged).await?);
+    let (wanted, at_target) = (since_then(&from.api, diverged).await?, by_clock_of(&to.api, shared_until).await?);
     // Only a Nexus that was read-only has nothing new in the directories that are done.
     let searched = ctx.noted(SEARCHED)?.filter(|_| ctx.has_noted(ctx.input.step, UNCHANGING)).unwrap_or_default();
     let mut uploads =

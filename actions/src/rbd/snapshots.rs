@@ -45,7 +45,7 @@ pub(crate) fn divergence_at(named_ms: i64, snapshots: &[Snapshot]) -> Option<Div
     let time_in = |name: &str| RecoveryPoint::named(name).map(|point| point.taken_ms).or(time_of_pass(name));
     let created = snapshots.iter().find(|one| time_in(&one.name) == Some(named_ms)).and_then(|one| one.created);
     let taken = created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
-    Some(Divergence { named: Timestamp::from_millisecond(named_ms).ok()?, taken })
+    Some(Divergence { named: Timestamp::from_millisecond(named_ms).ok()?, taken, is_origin: false })
 }
 
 /// Whether the snapshot is a base or belongs to a pass.

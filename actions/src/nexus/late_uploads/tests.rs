@@ -40,7 +40,7 @@ impl Sites {
             .copy_late_uploads(
                 &ctx,
                 &ctx.remote(),
-                Divergence { named: Timestamp::from_second(PARTED).unwrap(), taken: None },
+                Divergence { named: Timestamp::from_second(PARTED).unwrap(), taken: None, is_origin: true },
                 mode,
             )
             .await

@@ -12,6 +12,7 @@ use super::users;
 use crate::clones::origin::Origin;
 use crate::clones::serving;
 use crate::context::verdict::Verdict;
+use crate::nexus::divergence::Divergence;
 use crate::nexus::late_uploads::{self, Carry};
 use crate::rbd::{marks, snapshots};
 use crate::workload::start::{Saved, Until};
@@ -32,7 +33,7 @@ pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
 /// [`StepError::Transient`] if a site stops answering.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     users::confirm_on_clone(ctx).await?;
-    // An earlier return may have left the old site taking uploads in place of the clone.
+    // An earlier return may have left the old site taking uploads in place of the clone. `resume_uploads` reads it again.
     if ctx.local().is_to_be_resumed(ctx) && ctx.remote().writes().await == Writes::Accepted {
         ctx.remote().fence_by_read_only(ctx).await?;
     }
@@ -115,6 +116,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             ctx.warn(Some("writable"), warning).await?;
         }
     }
+    let diverged = Divergence { is_origin: overwritten_ms.is_none(), ..diverged };
     old.copy_late_uploads(ctx, &sites.here, diverged, mode(ctx, &sites).await?).await
 }
 
