@@ -13,9 +13,9 @@ use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::tasks::Schedule;
 use understudy_clients::nexus::{Downloaded, NexusApi, NexusError};
 use understudy_config::Nexus;
-use understudy_core::{Identity, millis, signed};
+use understudy_core::{Identity, Site, millis, signed};
 
-use super::identity::Known;
+use super::identity::{Known, Sample};
 use crate::ReadContext;
 use crate::context::state_file::{as_file_name, load};
 
@@ -93,15 +93,16 @@ impl Expected {
         self.lost.get(name).is_some_and(|since_ms| point_ms.is_none_or(|point_ms| *since_ms <= point_ms))
     }
 
-    /// Whether the Nexus behind `api` is the known one.
+    /// Whether the Nexus behind `api`, which runs at `site`, is the known one.
     pub(crate) async fn identify(
         &self,
         ctx: &ReadContext,
+        site: Site,
         api: &NexusApi,
         settings: &Nexus,
     ) -> Result<Identity, NexusError> {
         match api.repositories().await {
-            Ok(all) => self.compare(ctx, &Known::read(api, &all).await?, api, settings).await,
+            Ok(all) => self.compare(ctx, site, &Known::read(api, &all).await?, api, settings).await,
             Err(error) if error.is_refused_login() => self.identify_without_login(api, settings).await,
             Err(error) => Err(error),
         }
@@ -119,6 +120,7 @@ impl Expected {
     async fn compare(
         &self,
         ctx: &ReadContext,
+        site: Site,
         found: &Known,
         api: &NexusApi,
         settings: &Nexus,
@@ -126,7 +128,8 @@ impl Expected {
         if self.images != images(ctx) {
             return Ok(Identity::Unknown);
         }
-        self.known.compare(found, api, settings, &self.paths()).await
+        let sample = Sample { paths: self.paths(), is_followed: site == Site::Remote };
+        self.known.compare(found, api, settings, &sample).await
     }
 
     fn paths(&self) -> Vec<&str> {

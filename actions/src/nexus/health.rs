@@ -66,7 +66,7 @@ pub(crate) async fn identity(site: &Site<'_>) -> Option<Identity> {
 impl App<'_> {
     async fn identity(self) -> Option<Result<Identity, NexusError>> {
         let (ctx, app) = (self.site.ctx, self.for_routine());
-        timeout(WITHIN, Expected::load(ctx).identify(ctx, &app.api, app.settings)).await.ok()
+        timeout(WITHIN, Expected::load(ctx).identify(ctx, app.site.side(), &app.api, app.settings)).await.ok()
     }
 }
 

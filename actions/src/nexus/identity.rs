@@ -18,6 +18,13 @@ pub(crate) struct Known {
     repositories: BTreeSet<String>,
 }
 
+/// Some artifacts that production had at the last reading.
+pub(crate) struct Sample<'a> {
+    pub paths: Vec<&'a str>,
+    /// Whether the daemon follows the deletions of the Nexus that is asked. It does so only at the other site.
+    pub is_followed: bool,
+}
+
 impl Known {
     /// Of the Nexus that has listed `repositories`.
     pub(crate) async fn read(api: &NexusApi, repositories: &[Repository]) -> Result<Self, NexusError> {
@@ -31,20 +38,25 @@ impl Known {
         found: &Self,
         api: &NexusApi,
         settings: &Nexus,
-        sample: &[&str],
+        sample: &Sample<'_>,
     ) -> Result<Identity, NexusError> {
         if self.repositories.is_empty() {
             return Ok(Identity::Unknown);
         }
         let is_configured = |id: &String| settings.node_id.as_ref().is_some_and(|ids| ids.includes(id));
         let canaries = &settings.canary_repository;
+        let lacks_canaries = self.repositories.contains(canaries) && !found.repositories.contains(canaries);
         let signs = [
             self.node.as_ref().zip(found.node.as_ref()).is_some_and(|(old, new)| old != new && !is_configured(new)),
-            self.repositories.contains(canaries) && !found.repositories.contains(canaries),
+            lacks_canaries,
             self.repositories.is_disjoint(&found.repositories),
         ];
         let signs = signs.into_iter().filter(|sign| *sign).count();
-        let is_other = signs > 0 && has_any(api, sample).await?.map_or(signs > 1, |has| !has);
+        // An administrator may have removed our repository, and users the whole sample.
+        if signs == 1 && lacks_canaries && !sample.is_followed {
+            return Ok(Identity::Same);
+        }
+        let is_other = signs > 0 && has_any(api, &sample.paths).await?.map_or(signs > 1, |has| !has);
         Ok(if is_other { Identity::Other } else { Identity::Same })
     }
 

@@ -24,7 +24,11 @@ done"#;
 pub(crate) async fn unwritable(site: &Site<'_>) -> Option<String> {
     let listed = Volume::at(site)?.run(UNWRITABLE, &[]).await.ok().filter(|listed| !listed.is_empty())?;
     // Others may be left over, or be an archive that is read-only on purpose.
-    let in_use = site.app().await.ok()?.for_routine().api.paths_for_uploads().await.ok()?;
+    let in_use = match site.app().await.ok()?.for_routine().api.paths_for_uploads().await {
+        // No probe can upload then either. Nexus puts a repository into this store unless another one is chosen.
+        Err(error) if error.is_refused_login() => ["default".to_owned()].into(),
+        paths => paths.ok()?,
+    };
     let is_in_use = |directory: &&str| in_use.iter().any(|path| is_store_at(path, directory));
     listed.split_terminator('\0').find(is_in_use).map(brief)
 }

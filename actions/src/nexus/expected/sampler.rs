@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::{NexusApi, NexusError, Repository, known, paths};
 use understudy_config::Nexus;
-use understudy_core::{Identity, millis};
+use understudy_core::{Identity, Site, millis};
 
 use super::{Expected, STORED_EVERY_MS, Sampled, file, images};
 use crate::context::state_file::save;
@@ -127,7 +127,7 @@ impl Sampler {
     ) -> Result<Identity, NexusError> {
         let (all, canaries) = (api.repositories().await?, settings.canary_repository.as_str());
         let found = Known::read(api, &all).await?;
-        let identity = self.expected.compare(ctx, &found, api, settings).await?;
+        let identity = self.expected.compare(ctx, Site::Remote, &found, api, settings).await?;
         // What another Nexus lacks, the recovery points must still have.
         if identity == Identity::Other {
             return Ok(identity);

@@ -137,8 +137,26 @@ async fn another_nexus_is_told_from_a_clean_up_and_from_a_migration_and_leaves_t
 
         let settings = site.ctx.nexus().unwrap();
         let api = api_of(&settings.primary, settings).await.unwrap();
-        assert_eq!(Expected::load(&site.ctx).identify(&site.ctx, &api, settings).await.unwrap(), expected);
+        assert_eq!(
+            Expected::load(&site.ctx).identify(&site.ctx, Site::Remote, &api, settings).await.unwrap(),
+            expected
+        );
         assert_eq!(site.sample_at(15).is_empty(), expected == Identity::Same && !has_files);
+    }
+}
+
+#[tokio::test]
+async fn another_node_without_the_sample_is_another_nexus_at_either_site() {
+    let mut site = Production::with("").await;
+    site.nexus.put("maven-releases/a.jar", "first", 1);
+    site.read(10).await;
+    site.nexus.inside().node = "NODE-B".into();
+    site.nexus.inside().files.clear();
+    let (expected, settings) = (Expected::load(&site.ctx), site.ctx.nexus().unwrap());
+    let api = api_of(&settings.primary, settings).await.unwrap();
+
+    for at in [Site::Remote, Site::Local] {
+        assert_eq!(expected.identify(&site.ctx, at, &api, settings).await.unwrap(), Identity::Other);
     }
 }
 
