@@ -205,22 +205,23 @@ pub(crate) async fn resume_uploads(ctx: &Context) -> Result<Option<StepDone>, St
     ctx.note(RESUMED, &true).await.map(|()| None)
 }
 
-/// A return that has stopped uploads here may have started Nexus at the old site. If that site cannot be read, it cannot be fenced
-/// either, so an operator must accept that both sites may take uploads (S6).
+/// A return that has stopped uploads here may have started Nexus at the old site. If that Nexus takes writes, or the site cannot be
+/// read, an operator must accept that both sites may take uploads (S6).
 async fn second_writer(ctx: &Context) -> Option<Doubt> {
     if ctx.input.accepted_doubts.iter().any(|name| name == Doubt::SECOND_WRITER) {
         return None;
     }
     let old = ctx.remote();
-    let (writes, is_started) = tokio::join!(old.writes(), timeout(GIVE_UP, old.is_started()));
-    // The standing fence deals with a Nexus that answers, and with one whose API server does.
-    if matches!(writes, Writes::Accepted | Writes::Refused) || matches!(is_started, Ok(Ok(_))) {
-        return None;
-    }
-    let there = old.name();
-    let text = format!(
-        "{there} does not answer, and an earlier return may have started Nexus there. It may take uploads that {} never gets",
-        ctx.standby_site()
-    );
+    let (there, here) = (old.name(), ctx.standby_site());
+    let text = match tokio::join!(old.writes(), timeout(GIVE_UP, old.is_started())) {
+        (Writes::Accepted, _) => {
+            format!("Nexus at {there} takes uploads that {here} never gets. Make it read-only, or stop it")
+        }
+        // If it begins to take writes, the standing fence can reach it.
+        (Writes::Refused, _) | (_, Ok(Ok(_))) => return None,
+        (Writes::NoAnswer | Writes::Unknown, _) => format!(
+            "{there} does not answer, and an earlier return may have started Nexus there. It may take uploads that {here} never gets"
+        ),
+    };
     Some(Doubt { name: Doubt::SECOND_WRITER.into(), text })
 }
