@@ -148,10 +148,16 @@ async fn complete(ctx: &ReadContext, last: &Move, nexus: &Nexus) -> anyhow::Resu
     let since = first_doubtful(&last.loss.points, ctx.pair.writeback_window.0 + clock_error);
     let new = NexusApi::open(&nexus.standby, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
     let mut outcome = Ok(());
-    if lost.damaged.is_none() && last.kind.is_failover() {
-        let moved_at = Timestamp::from_millisecond(last.started_wall_ms)?;
-        let until = moved_at.saturating_add(CLOCK_SLACK)?.saturating_add(clock_error)?;
-        outcome = match damaged(ctx, &new, Wanted::between(since, until), moved_at).await {
+    let moved_at = Timestamp::from_millisecond(last.started_wall_ms)?;
+    let last_uploads = Wanted::between(since, moved_at.saturating_add(CLOCK_SLACK)?.saturating_add(clock_error)?);
+    if !last.kind.is_failover() {
+        if lost.only_at_old_site.is_none() && !Arrived::is_stored(state, &last.run) {
+            let stored =
+                async { anyhow::Ok(arrived(ctx, &new, last_uploads, moved_at).await?.save(state, &last.run)?) };
+            outcome = Box::pin(stored).await.context("failed to list the last uploads at the new site");
+        }
+    } else if lost.damaged.is_none() {
+        outcome = match damaged(ctx, &new, last_uploads, moved_at).await {
             Ok((list, arrived)) => {
                 if let Err(error) = arrived.save(state, &last.run) {
                     tracing::warn!(run = %last.run, "files that users delete from now on will count as lost: {error}");
@@ -250,6 +256,25 @@ async fn damaged(
         }
     }
     Ok((finished(ArtifactList { unnamed: uploads.unnamed(), ..list }), arrived))
+}
+
+/// The same uploads on a clone. Its recovery point was synced, so none is downloaded.
+async fn arrived(
+    ctx: &ReadContext,
+    api: &NexusApi,
+    wanted: Wanted,
+    moved_at: Timestamp,
+) -> Result<Arrived, NexusError> {
+    let mut uploads = Uploads::at(ctx, Site::Local, api, Wanted { is_serving: true, ..wanted }).await?;
+    uploads.list_if_small().await;
+    let mut arrived = Arrived::default();
+    while let Some(batch) = uploads.next_batch().await? {
+        for asset in batch {
+            let found = confirmed(api, asset).await?;
+            found.iter().filter(|asset| was_uploaded_before(asset, moved_at)).for_each(|asset| arrived.add(asset));
+        }
+    }
+    Ok(arrived)
 }
 
 /// A later upload has not come from the old site: users have repeated it.

@@ -121,6 +121,10 @@ impl Arrived {
         serde_json::from_slice(&stored).unwrap_or_default()
     }
 
+    pub(crate) fn is_stored(state: &Path, run: &RunId) -> bool {
+        path(state, run).with_file_name(ARRIVED).exists()
+    }
+
     pub(crate) fn save(&self, state: &Path, run: &RunId) -> io::Result<()> {
         replace(&path(state, run).with_file_name(ARRIVED), &serde_json::to_vec(self)?, FILE_MODE)
     }
