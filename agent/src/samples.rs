@@ -220,6 +220,7 @@ pub fn every_kind() -> Vec<Record> {
         Record::SelfCheckFailure { why: Some("stalled for 3 s".into()) },
         signal("web"),
         verdict(),
+        Record::RouteTtl { pair: pair(), ttl_s: 60 },
         Record::HoldDownBegan { pair: pair() },
         Record::Round { pair: pair(), number: 1, held_ms: 5000 },
         Record::HoldDownBroken { pair: pair(), cause: "web is Up".into() },

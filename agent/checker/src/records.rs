@@ -162,6 +162,7 @@ impl Pair {
             | Record::AlertResolved { .. }
             | Record::Silenced { .. }
             | Record::SilenceEnded { .. }
+            | Record::RouteTtl { .. }
             | Record::Recording { .. } => Ok(()),
         }
     }

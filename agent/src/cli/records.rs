@@ -177,6 +177,7 @@ fn bookkeeping(record: &Record) -> String {
         }
         Record::PolicyLoaded { policy } => format!("policy in force, from configuration {}", policy.config_digest),
         Record::Paged { kind, .. } => format!("an operator is paged: {kind}"),
+        Record::RouteTtl { ttl_s, .. } => format!("the route has a TTL of {ttl_s} s"),
         Record::Recording { segment, .. } => format!("recording {segment} is complete"),
         other => json!(other).to_string(),
     }

@@ -236,6 +236,7 @@ fn is_decision(record: &Record) -> bool {
             | Record::Compared { .. }
             | Record::CopyTrusted { .. }
             | Record::ClockError { .. }
+            | Record::RouteTtl { .. }
             | Record::PointBegun { .. }
             | Record::PointArrived { .. }
             | Record::PointsLost { .. }

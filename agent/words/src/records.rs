@@ -192,6 +192,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         | Record::CopyTrusted { .. }
         | Record::ClockError { .. }
         | Record::Paged { .. }
+        | Record::RouteTtl { .. }
         | Record::Recording { .. } => return None,
     })
 }

@@ -10,9 +10,11 @@ use crate::model::{
     VolumeState,
 };
 
-/// The advice for the first of `concerns` that has any.
+/// The advice for the first of `concerns` that has any. Without one, a pause may be what keeps the daemon from dealing with them.
 pub(super) fn first(situation: &Situation<'_>, concerns: &[&Concern]) -> Advice {
-    concerns.iter().find_map(|concern| about(situation, concern)).unwrap_or_default()
+    let is_held_up = situation.intent.is_paused && situation.intent.activity != Activity::Idle;
+    let pause = is_held_up.then_some(&Concern::Paused);
+    concerns.iter().copied().chain(pause).find_map(|concern| about(situation, concern)).unwrap_or_default()
 }
 
 /// None if the text of the concern says all that there is to do.

@@ -41,7 +41,7 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
         StuckCause::NewerPoint => {
             let offer = abandon(id, "a-newer-point-is-held");
             let text = format!(
-                "Users were not routed to the clone, and a held point has later uploads. Run `{}`",
+                "Users were not routed to the clone, and a newer recovery point has their later uploads. Run `{}`",
                 offer.command
             );
             Advice::run(offer, text)
@@ -49,8 +49,8 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
         StuckCause::Doubts(doubts) if doubts.iter().any(Doubt::is_about_old_site) => {
             let accept = retry(id, *step, doubts);
             let text = format!(
-                "The daemon cannot check the old site. If you can repair that, `understudy retry {id}` checks again. `{}` accepts the \
-                 risk that the step names, and goes on",
+                "The step names a risk at the old site. If you can remove its cause, `understudy retry {id}` checks again. `{}` \
+                 accepts the risk, and goes on",
                 accept.command
             );
             Advice::run(accept, text)
@@ -90,7 +90,15 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
             let reason = if *step == Step::Promote { "stuck-promote" } else { "old-site-is-up" };
             Advice::run(if *reads_result { again } else { abandon(id, reason) }, not_retried(id, *step, why))
         }
-        StuckCause::Route { to: site } => {
+        StuckCause::Route { to: site, has_old_site_served: true } => {
+            let text = format!(
+                "The old site has taken uploads since the failover began, and {site} lacks them. To move users anyway, fix the cause \
+                 that the step names, then retry. Or route users to {site} by hand, and run `{}`",
+                skip.command
+            );
+            Advice::run(again, text).also_naming(skip)
+        }
+        StuckCause::Route { to: site, has_old_site_served: false } => {
             let text = format!(
                 "Fix the cause that the step names, then retry. Or route users to {site} by hand, and run `{}`",
                 skip.command

@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use super::gates::refuse_if_closed;
-use super::points::{leaves_image_alone, serves_beside_clone};
+use super::points::is_copy_followed;
 use crate::detect::{Effects, Facts};
 use crate::model::{
     Command, CompareInput, ComparePolicy, Comparison, Consent, CopyState, GateState, ImageName, Mode, Record, Refusal,
-    Role, RoundResult, Site,
+    RoundResult, Run, Site,
 };
 
 /// The longest wait after a round that was postponed.
@@ -21,12 +21,12 @@ const AFTER_FAILURE: Duration = Duration::from_secs(60);
 pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
     let now = pair.now;
     let Some(policy) = pair.rules.plan.compare else { return };
-    // A round that has failed in an outage says nothing about the time after it.
-    let is_beside_clone = serves_beside_clone(pair);
-    if pair.durable.role != Role::AtRemote && !is_beside_clone {
-        pair.comparing_mut().failing = None;
+    // A round that has failed in an outage or during a move says nothing about the time after it.
+    let is_followed = is_copy_followed(pair);
+    if !is_followed && pair.comparing_mut().failing.take().is_some() {
+        pair.comparing_mut().due_ms = now.boot_ms;
     }
-    pair.comparing_mut().has_ended &= pair.durable.role == Role::AtRemote && pair.watch.hold.is_none();
+    pair.comparing_mut().has_ended &= is_followed && pair.watch.hold.is_none();
     let point = pair.durable.point.filter(|_| pair.rules.plan.clone.is_some());
     let state = &pair.watch.comparing;
     let has_new_point = point.is_some() && point != state.requested;
@@ -34,8 +34,7 @@ pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
         return;
     }
     let awaits_point = pair.rules.plan.clone.is_some() && point.is_none() && pair.watch.points.problem.is_none();
-    let is_possible = may_compare(pair) || is_beside_clone && may_read_both_sites(pair);
-    if awaits_point || pair.missing_copy().is_some() || pair.durable.clients.absence.is_some() || !is_possible {
+    if awaits_point || pair.missing_copy().is_some() || pair.durable.clients.absence.is_some() || !may_compare(pair) {
         return;
     }
     let images = pair.rules.images.iter().map(|image| (image.clone(), known_comparison(pair, image))).collect();
@@ -49,14 +48,12 @@ pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
 }
 
 pub(super) fn may_compare(pair: &Facts<'_>) -> bool {
-    may_read_both_sites(pair)
-        && pair.durable.role == Role::AtRemote
+    pair.leads()
+        && pair.rules.mode != Mode::Observe
+        && pair.is_storage_up()
+        && is_copy_followed(pair)
         && pair.watch.hold.is_none()
-        && pair.durable.open_run().is_none_or(|run| leaves_image_alone(run) && !run.is_preparing())
-}
-
-fn may_read_both_sites(pair: &Facts<'_>) -> bool {
-    pair.leads() && pair.rules.mode != Mode::Observe && pair.is_storage_up()
+        && !pair.durable.open_run().is_some_and(Run::is_preparing)
 }
 
 /// Without recovery points, an image is compared anew once an interrupted copy of it is complete (X5).
@@ -106,15 +103,11 @@ pub(crate) fn copy_compared(pair: &mut Effects<'_>, results: Vec<(ImageName, Rou
 
 fn apply_comparison(pair: &mut Effects<'_>, image: ImageName, comparison: Box<Comparison>) {
     let differs = !comparison.differing.is_empty();
-    let stands_by = pair.durable.role == Role::AtRemote;
     let matters = match pair.durable.open_run() {
-        // The next takeover needs a proven point with the uploads that the other site has taken since.
-        _ if serves_beside_clone(pair) => true,
-        None => stands_by,
         // A difference cancels it.
-        Some(run) if run.kind.is_switchover() => differs && !run.is_past_no_return(),
+        Some(run) if run.kind.is_switchover() && !pair.serves_beside_clone() => differs && !run.is_past_no_return(),
         // A failover keeps the data and the loss that were named when it began, and a preparation its proven point.
-        Some(run) => stands_by && leaves_image_alone(run) && (differs || !run.is_preparing()),
+        run => is_copy_followed(pair) && (differs || !run.is_some_and(Run::is_preparing)),
     };
     let is_replaced = pair.durable.image_ids.get(&image).is_some_and(|id| *id != comparison.image_id);
     if is_replaced || !matters {
@@ -144,7 +137,7 @@ pub(crate) fn is_copy_unproven(pair: &Facts<'_>) -> bool {
 /// Refuses the command `repair`.
 pub(super) fn refuse_repair(pair: &Facts<'_>) -> Result<(), Refusal> {
     let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
-    if pair.durable.role != Role::AtRemote {
+    if !pair.relies_on_copy() {
         return Err(Refusal::new(format!("{here} does not stand by: run the command at the standby site")));
     }
     if pair.differing_images().next().is_none() {
@@ -156,7 +149,7 @@ pub(super) fn refuse_repair(pair: &Facts<'_>) -> Result<(), Refusal> {
     if pair.watch.comparing.repairing {
         return Err(Refusal::new("a repair is under way"));
     }
-    if let Some(run) = pair.durable.open_run().filter(|run| !run.kind.is_isolated()) {
+    if let Some(run) = pair.durable.open_run().filter(|run| !run.kind.is_isolated() && !pair.serves_beside_clone()) {
         return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
     }
     if !pair.is_storage_up() {

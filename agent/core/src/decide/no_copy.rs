@@ -7,20 +7,32 @@ use crate::model::{
     Doubt, DurablePair, Fact, HeldPoint, LossBound, Refusal, Role, Run, RunKind, Site, Step, VolumeState, note,
 };
 
-/// What the offered consent allows for the full copy of a pair that promotes. Nobody uploads meanwhile, but the possible loss grows.
-const FULL_COPY_MINUTES: u64 = 12 * 60;
+/// What the offered consent allows for each GiB of the full copy of a pair that promotes, at 17 MiB/s. Nobody uploads meanwhile, but
+/// the possible loss grows.
+const FULL_COPY_MINUTES_PER_GIB: u64 = 1;
+
+/// What it allows while the size of the image is unknown.
+const FULL_COPY_MINUTES_WITHOUT_SIZE: u64 = 12 * 60;
 
 /// The recovery point that a failover would start on after the volume was deleted.
 pub(super) fn held_point(pair: &Facts<'_>) -> Option<HeldPoint> {
     let is_only_here = |point: &_| pair.is_copy_gone() || pair.held_only().contains(point);
     let point = pair.point_to_clone().filter(|point| is_only_here(point) && pair.run_kind().is_takeover())?;
     let offered = failover_minutes(pair.durable.drill, point, pair.now)
-        + if pair.rules.plan.clone.is_some() { 0 } else { FULL_COPY_MINUTES };
+        + if pair.rules.plan.clone.is_some() { 0 } else { full_copy_minutes(pair) };
     let lost = match pair.bound() {
         LossBound::AtMost(ms) => Some(ms.div_ceil(60_000)),
         LossBound::Infinite => None,
     };
     Some(HeldPoint { point, minutes: lost.map(|lost| (lost, offered.max(lost))) })
+}
+
+fn full_copy_minutes(pair: &Facts<'_>) -> u64 {
+    let bytes: u64 = pair.durable.comparisons.values().map(|one| one.objects.saturating_mul(one.object_bytes)).sum();
+    match bytes.div_ceil(1 << 30) {
+        0 => FULL_COPY_MINUTES_WITHOUT_SIZE,
+        gib => gib * FULL_COPY_MINUTES_PER_GIB,
+    }
 }
 
 /// Refuses a `reprotect` after which this site would follow a volume without the users' data, unless `accepted` names that doubt. No

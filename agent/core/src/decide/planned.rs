@@ -57,6 +57,10 @@ pub(super) fn refuse_run(pair: &Facts<'_>, requested: RunKind) -> Result<(), Ref
     if kind.is_switchover() {
         refuse_switchover(pair, kind)?;
     }
+    // Both overwrite the image that a repair writes to.
+    if pair.watch.comparing.repairing && (kind.is_restore() || kind.is_return()) {
+        return refuse("a repair is under way".into());
+    }
     refuse_by_sites(pair, kind)?;
     // The journal may lack the promotion.
     let is_promoted =

@@ -8,8 +8,8 @@ use super::prepare::{has_write_permission, may_write};
 use crate::detect::conclusions::users::is_read_unusable;
 use crate::detect::{Effects, Facts};
 use crate::model::{
-    Command, HOURLY_MS, HistoryInput, PIN_NOW_WITHIN, Record, RecoveryPoint, Role, Routed, Run, Site, SitesReading,
-    Step, Verdict, millis, signed,
+    Command, HOURLY_MS, HistoryInput, PIN_NOW_WITHIN, Record, RecoveryPoint, Role, Run, Site, Step, Verdict, millis,
+    signed,
 };
 
 /// More than can be on their way to this site at once.
@@ -57,7 +57,7 @@ pub(crate) fn request_due_point(pair: &mut Effects<'_>) {
     if !is_due
         || pair.is_copy_gone()
         || !(may_write(pair) && pair.durable.open_run().is_none_or(leaves_image_alone)
-            || serves_beside_clone(pair) && has_write_permission(pair))
+            || pair.serves_beside_clone() && has_write_permission(pair))
         || !pair.is_storage_up()
         || pair.unprotected_volume().is_some()
         || pair.durable.clients.absence.is_some()
@@ -81,20 +81,10 @@ pub(crate) fn request_due_point(pair: &mut Effects<'_>) {
     pair.send(Command::TakePoint { pair: pair.id, point, protected, history, epoch: pair.durable.epoch });
 }
 
-/// Whether users work at the other site after a move to a clone was abandoned, or while it is stuck. The next takeover needs
-/// their uploads.
-pub(super) fn serves_beside_clone(pair: &Facts<'_>) -> bool {
-    let serves = |sites: &SitesReading| {
-        sites.route == Routed::There
-            && sites.can_serve(Site::Remote) == Some(true)
-            && sites.local.volume.as_clone().is_some()
-    };
-    let is_stuck = |run: &Run| {
-        run.done_at(Step::Release).is_some() && run.stuck().next().is_some() && run.running().next().is_none()
-    };
-    matches!(pair.durable.role, Role::Moving { .. })
-        && pair.durable.open_run().is_none_or(is_stuck)
-        && pair.sites().is_some_and(serves)
+/// Whether the mirror copies the image that users work on, so that a comparison of the copy counts.
+pub(super) fn is_copy_followed(pair: &Facts<'_>) -> bool {
+    pair.durable.role == Role::AtRemote && pair.durable.open_run().is_none_or(leaves_image_alone)
+        || pair.serves_beside_clone()
 }
 
 /// Remembers whether canaries were being written when `point` was requested.

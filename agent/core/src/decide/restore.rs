@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::planned::{refuse_run, start_run};
 use super::recovery_points::refuse_unlisted;
-use super::stopped::restore_minutes;
+use super::stopped::offered_minutes;
 use crate::detect::{Effects, Facts};
 use crate::model::{ANY_LOSS, Accepted, Consent, RecoveryPoint, Refusal, RunKind, Site, Step, in_words, note};
 
@@ -38,11 +38,8 @@ pub(super) fn refuse_restore(
             pair.rules.name
         )));
     }
-    if pair.watch.comparing.repairing {
-        return Err(Refusal::new("a repair is under way"));
-    }
     refuse_run(pair, kind)?;
-    let age_ms = pair.now.wall_ms.abs_diff(point.taken_ms);
+    let age_ms = pair.now.wall_ms.abs_diff(point.taken_ms).saturating_add(pair.error_of_name_ms(point));
     match accept_loss_ms.filter(|accepted| *accepted >= age_ms && *accepted != ANY_LOSS) {
         None => Err(Refusal::new(what_it_undoes(pair, kind, point, age_ms))),
         Some(_) => Ok(()),
@@ -57,6 +54,8 @@ pub(super) fn restore(
     point: RecoveryPoint,
     accepted_ms: u64,
 ) -> Accepted {
+    // The run compares it with the time in the name of the point.
+    let accepted_ms = accepted_ms.saturating_sub(pair.error_of_name_ms(point));
     let notes = vec![
         note::SNAPSHOT.entry(Step::Clone, &point.to_string()),
         note::ACCEPTED_MS.entry(Step::Survey, &accepted_ms),
@@ -67,7 +66,7 @@ pub(super) fn restore(
 fn what_it_undoes(pair: &Facts<'_>, kind: RunKind, point: RecoveryPoint, age_ms: u64) -> String {
     let there = pair.site(Site::Remote);
     let age = in_words(Duration::from_millis(age_ms));
-    let minutes = restore_minutes(pair.durable.drill, pair.copy_status().as_ref(), point, pair.now);
+    let minutes = offered_minutes(pair, point);
     let (proof, flag) = match kind {
         RunKind::Restore => (format!("First Nexus is tried on that point at {}", pair.site(Site::Local)), ""),
         _ => (

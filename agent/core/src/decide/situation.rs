@@ -174,7 +174,9 @@ fn data_state<'p>(pair: &'p Facts<'_>, sites: Option<&SitesReading>) -> DataStat
         left,
         promoted,
         has_remote_uploads: is_abandoned.then(|| durable.old_site.overlap_ms(pair.now.wall_ms) > 0),
-        has_newer_point: holds_point_after_clone(pair),
+        has_newer_point: pair.is_copy_gone()
+            && sites.is_some_and(|sites| sites.can_serve(Site::Remote) != Some(true))
+            && holds_point_after_clone(pair),
         is_copy_gone: pair.is_copy_gone(),
         is_deleted: volume_deleted(pair).holds(),
         is_new_volume_unread: is_new_volume_unread(pair),

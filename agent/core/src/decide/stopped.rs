@@ -88,8 +88,7 @@ pub(super) fn restore_to_healthy(pair: &Facts<'_>) -> Option<Offer> {
 }
 
 fn restore_offer(facts: &Facts<'_>, point: RecoveryPoint, no_check: bool) -> Offer {
-    let (pair, minutes) =
-        (&facts.rules.name, restore_minutes(facts.durable.drill, facts.copy_status().as_ref(), point, facts.now));
+    let (pair, minutes) = (&facts.rules.name, offered_minutes(facts, point));
     let flag = if no_check { " --no-check" } else { "" };
     let command = format!("understudy restore {pair} {point} --accept-loss {minutes}m{flag}");
     let accept_loss_ms = Some(minutes.saturating_mul(60_000));
@@ -106,6 +105,12 @@ pub fn restore_minutes(drill: Option<Drill>, copy: Option<&CopyStatus>, point: R
         None => MARGIN_WITHOUT_SIZE,
     };
     minutes_with_start(drill, point, now, for_size)
+}
+
+/// The same, and what a clock that was set back adds to it.
+pub(super) fn offered_minutes(pair: &Facts<'_>, point: RecoveryPoint) -> u64 {
+    restore_minutes(pair.durable.drill, pair.copy_status().as_ref(), point, pair.now)
+        + pair.error_of_name_ms(point).div_ceil(60_000)
 }
 
 /// The same for a failover to a held point, which scans nothing and stops no working Nexus.

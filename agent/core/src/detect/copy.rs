@@ -3,12 +3,33 @@
 //! Start reading at [`Facts::copy_status`].
 
 use super::facts::Facts;
-use crate::model::{Comparison, CopyState, CopyStatus, ImageName, Role};
+use crate::model::{Comparison, CopyState, CopyStatus, ImageName, Role, Routed, Run, Site, SitesReading, Step};
 
 impl Facts<'_> {
+    /// Whether users work at the other site after a move to a clone was abandoned, or while it is stuck. The next takeover needs
+    /// their uploads.
+    pub fn serves_beside_clone(&self) -> bool {
+        let serves = |sites: &SitesReading| {
+            sites.route == Routed::There
+                && sites.can_serve(Site::Remote) == Some(true)
+                && sites.local.volume.as_clone().is_some()
+        };
+        let is_stuck = |run: &Run| {
+            run.done_at(Step::Release).is_some() && run.stuck().next().is_some() && run.running().next().is_none()
+        };
+        matches!(self.durable.role, Role::Moving { .. })
+            && self.durable.open_run().is_none_or(is_stuck)
+            && self.sites().is_some_and(serves)
+    }
+
+    /// Whether the next failover would use the copy at this site.
+    pub fn relies_on_copy(&self) -> bool {
+        self.durable.role == Role::AtRemote || self.serves_beside_clone()
+    }
+
     /// None where this site does not stand by with a copy of the images.
     pub fn copy_status(&self) -> Option<CopyStatus> {
-        if !self.rules.plan.mirrored || self.durable.role != Role::AtRemote || self.is_copy_gone() {
+        if !self.rules.plan.mirrored || !self.relies_on_copy() || self.is_copy_gone() {
             return None;
         }
         let all = || self.rules.images.iter().map(|image| self.durable.comparisons.get(image));

@@ -201,7 +201,9 @@ impl Effects<'_> {
     }
 
     pub fn set_route_ttl(&mut self, ttl_s: u64) {
-        self.facts.watch.route_ttl_s = Some(ttl_s);
+        if self.facts.watch.route_ttl_s.replace(ttl_s) != Some(ttl_s) {
+            self.journal(Record::RouteTtl { pair: self.name(), ttl_s });
+        }
     }
 
     /// Readings from before now are about the other role.

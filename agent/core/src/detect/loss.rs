@@ -5,8 +5,8 @@
 use super::effects::Effects;
 use super::facts::Facts;
 use crate::model::{
-    DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, Mode, RecoveryPoint, Site, loss_bound, millis,
-    signed, skew_ms,
+    DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, Mode, RECENT_MS, RecoveryPoint, Site,
+    loss_bound, millis, signed, skew_ms,
 };
 
 impl Facts<'_> {
@@ -37,6 +37,11 @@ impl Facts<'_> {
         let journaled = self.durable.silent_since_wall_ms.filter(|_| self.watch.seen.life_ms(self.rules).is_none());
         let journaled_ms = journaled.and_then(|since_ms| u64::try_from(self.now.wall_ms - since_ms).ok());
         journaled_ms.and_then(|silent_ms| ms.checked_sub(silent_ms.max(seen_ms))).or(ms.checked_sub(seen_ms))
+    }
+
+    /// By how much `point` may be older than its name says, because our clock was set back since, in milliseconds.
+    pub fn error_of_name_ms(&self, point: RecoveryPoint) -> u64 {
+        self.durable.clock_set_back.map_or(0, |set_back| set_back.error_ms(point))
     }
 
     /// What a takeover on the chosen `point` would lose.
@@ -116,7 +121,8 @@ impl Facts<'_> {
         let points = self.points();
         if self.run_kind().is_takeover() && is_dated_ahead(self, &points) {
             return Some(
-                "the recovery point was taken before a clock was set back, so it is older than its name says".into(),
+                "the recovery point was taken before a clock was set back, so it may be older than its name says"
+                    .into(),
             );
         }
         match (points.iter().find(|point| point.source_time_ms.is_none()), skew_ms(&points)) {
@@ -142,12 +148,15 @@ fn bound_of_clone(pair: &Facts<'_>, points: &[ImagePoint]) -> LossBound {
     bound_of(pair, points, DB_FLUSH_MS)
 }
 
-/// Whether a point that was taken after this one has an earlier time, by more than backdating and the clock error explain.
+/// Whether a point that was taken after this one has an earlier time, by more than backdating and the clock error explain, or this
+/// is an older point from before our clock was set back. The recorded clock error covers only the recent points.
 fn is_dated_ahead(pair: &Facts<'_>, points: &[ImagePoint]) -> bool {
     let Some(taken_ms) = points.first().and_then(|point| point.source_time_ms) else { return false };
     let explained_ms = millis(pair.rules.writeback_window).saturating_add(pair.durable.clock_error_ms.unwrap_or(0));
     let mut later = pair.listed_points().iter().skip_while(|point| point.taken_ms != taken_ms);
-    later.any(|point| taken_ms.saturating_sub(point.taken_ms) > signed(explained_ms))
+    let is_older = pair.durable.point.is_some_and(|newest| newest.taken_ms.saturating_sub(taken_ms) > RECENT_MS);
+    is_older && pair.error_of_name_ms(RecoveryPoint { taken_ms }) > 0
+        || later.any(|point| taken_ms.saturating_sub(point.taken_ms) > signed(explained_ms))
 }
 
 /// The clock error to record, now that `measured_ms` was measured. In `observe` no new points would ever end a doubt.

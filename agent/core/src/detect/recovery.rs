@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::effects::Effects;
 use super::facts::Facts;
 use crate::model::{
-    ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Role, Run, RunKind, Step, VolumeState,
-    consistency_point, millis, note, signed,
+    DataFault, ImageFacts, ImagePoint, MirrorFacts, Mode, Purpose, Record, RecoveryPoint, Role, Run, RunKind, Step,
+    VolumeState, consistency_point, millis, note, signed,
 };
 
 impl Facts<'_> {
@@ -37,7 +37,10 @@ impl Facts<'_> {
 
     pub(crate) fn has_point_to_clone(&self) -> bool {
         let is_needed = self.rules.plan.holds_hourly
-            && (self.chosen_point().is_some() || self.missing_copy().is_some() || stays_half_demoted(self));
+            && (self.chosen_point().is_some()
+                || self.missing_copy().is_some()
+                || stays_half_demoted(self)
+                || was_promotion_refused(self));
         (self.rules.plan.clone.is_some() || is_needed)
             && self.durable.point.is_some()
             && !self.durable.history.is_clone_refused
@@ -119,6 +122,13 @@ fn stays_half_demoted(pair: &Facts<'_>) -> bool {
     let mut images = pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
     images.any(|image| image.half_demoted)
         && (pair.watch.hold.is_some() || pair.durable.volumes.remote == VolumeState::Absent)
+}
+
+/// Whether the last failover has found that a promotion may leave an empty image, and the site that could complete the copy is down (X5).
+fn was_promotion_refused(pair: &Facts<'_>) -> bool {
+    let is_refused = |run: &Run| run.kind.is_failover() && run.data_fault(Step::Quiesce) == Some(DataFault::Damage);
+    let is_incomplete = || pair.promoted_points().iter().any(|point| point.mid_sync);
+    pair.watch.hold.is_some() && pair.durable.run.as_ref().is_some_and(is_refused) && is_incomplete()
 }
 
 /// Whether a clone has failed during this outage, and an older recovery point would not help.

@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::health::note_recovery;
 use crate::detect::conclusions::cause::outage_cause;
 use crate::detect::conclusions::signs::health;
+use crate::detect::conclusions::users::has_moved_in_outage;
 use crate::model::{Cause, Domain, Identity, Observation, PodFault, ProbeFault, Problem, Purpose, Reading, Reason};
 
 /// Counts a reading of the `n`th probe.
@@ -51,10 +52,12 @@ fn failure_for_users(pair: &Facts<'_>, n: usize, reading: Reading) -> Option<Opt
         matches!(reason, Reason::LocalFault | Reason::ToolMissing) || !watched && probe.domain != Domain::Service;
     // These two are successful answers that could not be examined.
     let has_succeeded = matches!(reason, Reason::WrongIdentity | Reason::TooLarge);
+    // The probes of the new site have not shown the outage that a failover has ended.
+    let is_outage_open = pair.durable.alert(Problem::Outage).is_some() && !has_moved_in_outage(pair);
     // A probe that has shown an outage must show its end, too. One that was inconclusive before never will (L7).
     let is_awaited = !history.healthy
         && (watched || probe.domain == Domain::Service)
-        && (history.failing || pair.durable.alert(Problem::Outage).is_some())
+        && (history.failing || is_outage_open)
         && history.was_conclusive.unwrap_or(!has_succeeded);
     if is_awaited && !shows_its_data(pair) {
         return (!is_ours).then_some(Some(reason));

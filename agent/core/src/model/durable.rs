@@ -15,7 +15,7 @@ use super::legacy::{self, OlderNotes};
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::outstanding::{Outstanding, StopPurpose};
-use super::recovery::RecoveryPoint;
+use super::recovery::{ClockSetBack, RecoveryPoint};
 use super::recovery_points::{History, Pin};
 use super::role::{Leadership, Pause, Role};
 use super::run::{Run, StepStatus};
@@ -62,6 +62,9 @@ pub struct DurablePair {
     /// How far the remote clock and ours may differ; none = never measured, or not since ours was changed across a
     /// reboot.
     pub clock_error_ms: Option<u64>,
+    /// Whether our clock was set back, so that earlier recovery points may be older than their names say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_set_back: Option<ClockSetBack>,
     /// Whether every probe was ever Up at once.
     pub seen_alive: bool,
     /// This site was already active when the daemon was installed: the service was not moved here.

@@ -111,6 +111,13 @@ pub enum Record {
         /// The cause of the change.
         cause: String,
     },
+    /// The TTL of the route was read for the first time since the start, or has changed. It is a part of the time to recover.
+    RouteTtl {
+        /// The pair.
+        pair: PairName,
+        /// In seconds.
+        ttl_s: u64,
+    },
     /// The hold-down began.
     HoldDownBegan {
         /// The pair.
@@ -769,6 +776,7 @@ impl Record {
             | Record::Witness { pair, .. }
             | Record::SignOfLife { pair, .. }
             | Record::Verdict { pair, .. }
+            | Record::RouteTtl { pair, .. }
             | Record::HoldDownBegan { pair }
             | Record::Round { pair, .. }
             | Record::HoldDownBroken { pair, .. }

@@ -76,6 +76,36 @@ impl fmt::Display for KeptSnapshot {
     }
 }
 
+/// A recovery point was begun with a much earlier time than the one before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockSetBack {
+    /// The last point that has a time of the wrong clock.
+    pub newest: RecoveryPoint,
+    /// The difference of the two times, in milliseconds. If it has happened again, their sum.
+    pub by_ms: u64,
+}
+
+impl ClockSetBack {
+    /// A smaller step lies within the margin of the `--accept-loss` that is offered for an older point.
+    const AT_LEAST_MS: u64 = 60_000;
+
+    /// What is known once `begun` is taken after `newest`.
+    pub(crate) fn after(known: Option<Self>, newest: RecoveryPoint, begun: RecoveryPoint) -> Option<Self> {
+        let by_ms = u64::try_from(newest.taken_ms.saturating_sub(begun.taken_ms)).unwrap_or(0);
+        match known {
+            _ if by_ms < Self::AT_LEAST_MS => known,
+            Some(known) if known.newest == newest => Some(known),
+            Some(known) => Some(Self { newest: newest.max(known.newest), by_ms: known.by_ms.saturating_add(by_ms) }),
+            None => Some(Self { newest, by_ms }),
+        }
+    }
+
+    /// By how much `point` may be older than its name says, in milliseconds.
+    pub(crate) fn error_ms(self, point: RecoveryPoint) -> u64 {
+        if point <= self.newest { self.by_ms } else { 0 }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

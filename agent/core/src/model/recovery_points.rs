@@ -69,6 +69,8 @@ pub fn older_points(
     let complete = RecoveryPoint::merged(complete.collect(), held);
     let first_of_each = |span_ms: i64, count: usize| {
         let mut firsts = complete.clone();
+        // After a clock was set back, the order of the snapshots is not that of their times.
+        firsts.sort_unstable();
         firsts.dedup_by_key(|point| point.taken_ms.div_euclid(span_ms));
         firsts.into_iter().rev().take(count)
     };
@@ -200,6 +202,15 @@ mod tests {
         let kept = older_points(&points, &[], KeepOlder { hours: 3, days: 0 }, None, &[], &[]).kept;
 
         assert_eq!(kept, [60, 120, 1_000_000].map(at));
+    }
+
+    #[test]
+    fn an_hour_counts_once_although_the_clock_was_set_back_across_its_end() {
+        let points = complete(&[0, 60, 121, 119, 120]);
+
+        let kept = older_points(&points, &[], KeepOlder { hours: 3, days: 0 }, None, &[], &[]).kept;
+
+        assert_eq!(kept, [0, 60, 120].map(at));
     }
 
     #[test]

@@ -27,7 +27,7 @@ use super::plan::DataEffect;
 use super::problem::Problem;
 use super::reading::Site;
 use super::record::{Record, SharedRecord};
-use super::recovery::RecoveryPoint;
+use super::recovery::{ClockSetBack, RecoveryPoint};
 use super::recovery_points::{MAX_PINS, Pin};
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::{Leadership, Role};
@@ -156,7 +156,10 @@ impl DurablePair {
             }
             Record::PreparationBegan { run, .. } => (self.epoch, self.run) = (run.epoch, Some((**run).clone())),
             Record::PointArrived { point, .. } => self.point = Some(*point),
-            Record::PointBegun { healthy, .. } => self.healthy_point = *healthy,
+            Record::PointBegun { point, healthy, .. } => {
+                self.healthy_point = *healthy;
+                self.clock_set_back = ClockSetBack::after(self.clock_set_back, self.point.unwrap_or(*point), *point);
+            }
             Record::PointsLost { .. } => (self.point, self.healthy_point) = (None, None),
             Record::HistoryChanged { history, .. } => self.history.clone_from(history),
             Record::PointChosen { point, .. } => self.chosen = *point,

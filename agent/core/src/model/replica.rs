@@ -16,6 +16,7 @@ impl Record {
                 | Record::Witness { .. }
                 | Record::SignOfLife { .. }
                 | Record::Verdict { .. }
+                | Record::RouteTtl { .. }
                 | Record::HoldDownBegan { .. }
                 | Record::Round { .. }
                 | Record::HoldDownBroken { .. }

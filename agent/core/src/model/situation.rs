@@ -110,7 +110,7 @@ pub(crate) struct StuckStep {
 pub(crate) enum StuckCause {
     /// The run needs the mirrored image, which is gone.
     ImageGone,
-    /// Users have stayed at the other site until its volume was deleted, and a held point is newer than the clone.
+    /// Users have worked at the other site again, and a recovery point is newer than the clone.
     NewerPoint,
     Doubts(Vec<Doubt>),
     /// A restore has these doubts, and one of them says that it may not bring the files back.
@@ -127,6 +127,8 @@ pub(crate) enum StuckCause {
     /// A target of the route was not switched to the site with this name.
     Route {
         to: String,
+        /// Whether the old site has taken writes since the takeover began. The approval did not cover their loss.
+        has_old_site_served: bool,
     },
     /// Any other failure.
     Failed {

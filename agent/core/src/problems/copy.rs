@@ -31,6 +31,10 @@ pub(super) fn missing(pair: &Facts<'_>) -> Presence {
     let Some(copy) = pair.missing_copy().filter(|_| stands_by(pair)) else {
         return Presence::absent_if(pair.watch.seen.mirror.is_some() || !stands_by(pair) || !pair.rules.plan.mirrored);
     };
+    // After a return by promotion, the first copy is a moment away.
+    if !copy.gone && pair.now.since(pair.watch.role_since_ms) < pair.policy.blind_page {
+        return Presence::Undecided;
+    }
     let (here, there, image) = (pair.site(Site::Local), pair.site(Site::Remote), &copy.image);
     let cause = match copy.gone {
         true => format!("{here} has no copy of {image}: {there} has deleted that image, or does not mirror it"),
@@ -107,7 +111,7 @@ pub(super) fn failing_points(pair: &Facts<'_>) -> Presence {
 }
 
 pub(super) fn differs(pair: &Facts<'_>) -> Presence {
-    let Some(image) = pair.differing_images().next().filter(|_| stands_by(pair)) else { return Presence::Absent };
+    let Some(image) = pair.differing_images().next().filter(|_| pair.relies_on_copy()) else { return Presence::Absent };
     let (here, there) = (pair.site(Site::Local), pair.site(Site::Remote));
     let amount = pair.durable.comparisons.get(image).map(Comparison::differing_amount).unwrap_or_default();
     let cause = format!("The copy of {image} at {here} lacks data of {there}, in {amount}");
@@ -120,7 +124,7 @@ pub(super) fn differs(pair: &Facts<'_>) -> Presence {
 }
 
 pub(super) fn failing_comparison(pair: &Facts<'_>) -> Presence {
-    let is_compared = stands_by(pair) && pair.rules.mode != Mode::Observe;
+    let is_compared = !pair.is_only_watched() && pair.relies_on_copy() && pair.rules.mode != Mode::Observe;
     let Some(policy) = pair.rules.plan.compare.filter(|_| is_compared) else { return Presence::Absent };
     let state = &pair.watch.comparing;
     let mut known = pair.rules.images.iter().filter_map(|image| pair.durable.comparisons.get(image));

@@ -57,6 +57,11 @@ pub(super) fn standby_writes(pair: &Facts<'_>) -> Presence {
     if pair.moved_since().is_some() || pair.is_run_moving_users() && !is_stuck {
         return Presence::Absent;
     }
+    // No user reaches the Nexus of a preparation, and it must not be stopped.
+    let clone = pair.sites().and_then(|sites| sites.local.volume.as_clone());
+    if pair.durable.role == Role::AtRemote && clone.is_some_and(|clone| !clone.may_have_served()) {
+        return Presence::Absent;
+    }
     if !pair.has_read_two_writers() {
         let has_one = |sites: &SitesReading| {
             [Site::Local, Site::Remote].map(|site| sites.takes_writes(site)).contains(&Some(false))

@@ -9,6 +9,9 @@ pub(crate) fn stuck_step(pair: &Facts<'_>, run: &Run, step: Step) -> StuckStep {
     let may_cancel = run.phase == Phase::Forward && !run.is_past_no_return();
     let needs_image =
         run.kind.is_restore() || run.kind.is_return() || run.kind.is_switchover() || run.kind.is_failover();
+    let routed = pair.sites().and_then(|sites| sites.route.site());
+    let has_old_site_served =
+        run.kind.takes_over() && routed != Some(Site::Local) && pair.durable.old_site.overlap_ms(pair.now.wall_ms) > 0;
     let cause = match run.data_fault(step) {
         None if let Some(why) = why_not_retried(pair, run, step).filter(|_| run.was_begun(step)) => {
             StuckCause::NotRetried { why, reads_result: run.overdue_promote().is_some() }
@@ -22,27 +25,26 @@ pub(crate) fn stuck_step(pair: &Facts<'_>, run: &Run, step: Step) -> StuckStep {
             StuckCause::Damage { has_other_way: may_cancel && run.kind.is_failover() && pair.has_point_to_clone() }
         }
         None if matches!(step, Step::Route(_))
+            && pair.durable.point.is_some_and(|point| point.taken_ms > run.started.wall_ms)
             && holds_point_after_clone(pair)
-            && pair.durable.old_site.overlap_ms(pair.now.wall_ms) > 0
-            && pair.sites().is_some_and(|sites| sites.route.site() == Some(Site::Remote)) =>
+            && has_old_site_served
+            && routed == Some(Site::Remote) =>
         {
             StuckCause::NewerPoint
         }
         None if matches!(step, Step::Route(_)) => {
-            StuckCause::Route { to: pair.site(run.plan().destination.unwrap_or(Site::Local)).to_owned() }
+            let to = pair.site(run.plan().destination.unwrap_or(Site::Local)).to_owned();
+            StuckCause::Route { to, has_old_site_served }
         }
         None => StuckCause::Failed { may_skip: run.may_be_skipped(step), may_cancel },
     };
     StuckStep { run: run.id.clone(), step, cause }
 }
 
-/// Whether the volume of the other site is deleted, and a point of it is newer than the clone here.
+/// Whether a recovery point of the other site is newer than the clone here.
 pub(crate) fn holds_point_after_clone(pair: &Facts<'_>) -> bool {
     let cloned = pair.durable.volumes.local.as_clone().and_then(|clone| clone.point);
-    pair.is_copy_gone()
-        && pair.sites().is_some_and(|sites| sites.can_serve(Site::Remote) != Some(true))
-        && cloned.is_some()
-        && cloned < pair.durable.point
+    cloned.is_some() && cloned < pair.durable.point
 }
 
 /// Why a retry of `step`, which makes this site take writes, would start nothing now.

@@ -30,6 +30,8 @@ struct PastPair {
     verdict: Option<Verdict>,
     /// When the newest complete snapshot of each image was taken, in milliseconds since the Unix epoch.
     copied: BTreeMap<ImageName, i64>,
+    /// None until it is journaled, which releases up to 0.4.0 did not do.
+    route_ttl_s: Option<u64>,
 }
 
 impl JournalView {
@@ -61,6 +63,7 @@ impl JournalView {
         pair.durable.apply(record, at);
         match record.original() {
             Record::Verdict { to, .. } => pair.verdict = Some(*to),
+            Record::RouteTtl { ttl_s, .. } => pair.route_ttl_s = Some(*ttl_s),
             Record::SourceTime { image, time_ms, .. } => drop(pair.copied.insert(image.clone(), *time_ms)),
             _ => {}
         }
@@ -105,8 +108,9 @@ impl JournalView {
     pub fn state_at(&mut self, name: &PairName, wall_ms: i64) -> Option<ProtectionState> {
         let loss = self.possible_loss_ms(name, wall_ms).map(LossBound::AtMost);
         let (policy, self_check) = self.settings.as_ref()?;
-        let PastPair { durable, watched, verdict, .. } = self.pairs.get_mut(name)?;
+        let PastPair { durable, watched, verdict, route_ttl_s, .. } = self.pairs.get_mut(name)?;
         let (n, watch) = watched.as_mut()?;
+        watch.route_ttl_s = *route_ttl_s;
         let alerts = |kind| durable.alerts.iter().filter(move |alert| alert.kind == kind);
         let resumed = durable.interrupted.marks().filter(|(_, mark)| mark.copy.resumed);
         let observed = Observed {

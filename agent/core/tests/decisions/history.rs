@@ -279,6 +279,35 @@ fn a_point_that_may_lack_data_is_the_last_resort_and_its_loss_is_unknown() {
 }
 
 #[test]
+fn an_older_point_from_before_the_clock_was_set_back_needs_a_larger_consent() {
+    for (set_back_ms, is_known) in [(5000, true), (3_600_000, false)] {
+        let mut world = with_history();
+        let point = RecoveryPoint { taken_ms: world.points[3].taken_ms - set_back_ms };
+        world
+            .journal
+            .push((world.now, Record::PointBegun { pair: "nexus".into(), point, protected: None, healthy: None }));
+        world.restart();
+        world.run(5);
+        let restore = OperatorCommand::Restore {
+            reason: "test".into(),
+            point: world.points[1],
+            accept_loss_ms: None,
+            no_check: false,
+        };
+        let refusal = world.command(restore).expect_err("it has no consent").why;
+        assert!(refusal.contains(if is_known { "the last 2 h" } else { "the last 3 h" }), "{refusal}");
+        world.sees = DEAD;
+        world.run(20);
+        assert_ne!(world.request().unwrap().bound, LossBound::Infinite);
+
+        use_point(&mut world, 1).expect("the site is down");
+        settle(&mut world);
+
+        assert_eq!(world.request().unwrap().bound != LossBound::Infinite, is_known);
+    }
+}
+
+#[test]
 fn use_point_replaces_the_preparation_and_the_request() {
     let cases: [&[usize]; 4] = [&[1], &[1, 1], &[1, 0], &[3]];
     for choices in cases {

@@ -126,6 +126,21 @@ fn an_orphan_of_an_unfinished_promote_has_no_bound() {
 }
 
 #[test]
+fn the_loss_if_the_site_is_down_does_not_grow_with_a_restart() {
+    let mut world = World::healthy(policy());
+    world.sees = DEAD;
+    world.run(20);
+    let before = world.request().unwrap().loss_if_down_ms.expect("no witness has settled the loss");
+
+    world.now = world.now + secs(3600);
+    world.restart();
+    world.run(20);
+
+    let after = world.request().unwrap().loss_if_down_ms.expect("no witness has settled the loss");
+    assert!(after.abs_diff(before) < 5000, "{before} ms before, {after} ms after");
+}
+
+#[test]
 fn setting_the_clock_back_during_an_outage_does_not_shrink_the_loss() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;

@@ -47,7 +47,7 @@ fn a_pair_that_would_miss_a_target_is_at_risk() {
 
     world.event(Event::RouteRead { pair: PAIR, leads: None, targets: vec![], ttl_s: Some(300) });
     let over = Concern::RecoveryOverTarget { expected_ms: expected.total_ms + 300_000, target_ms: expected.total_ms };
-    assert_eq!(world.view().protection.reasons, [over]);
+    assert_eq!(protection(&world).reasons, [over]);
 
     let mut world = drilled(cloning());
     world.run(world.policy.pairs[0].rpo_max.as_secs());

@@ -26,6 +26,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         }
         Record::SignOfLife { what, .. } => info!(pair, site = from(sites), cause = what, "sign of life"),
         Record::Verdict { from, to, cause, .. } => verdict(pair, *from, *to, cause),
+        Record::RouteTtl { ttl_s, .. } => debug!(pair, ttl_s, "TTL of the route read"),
         Record::HoldDownBegan { .. } => warn!(pair, "hold-down started"),
         Record::Round { number, held_ms, .. } => debug!(pair, number, held_ms, "round witnessed"),
         Record::HoldDownBroken { cause, .. } => info!(pair, cause, "hold-down cancelled"),
