@@ -7,7 +7,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 use understudy_agent::parse_commands;
 use understudy_core::{
-    Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Phase, Problem, ProtectionState, RunKind, Site,
+    Act, Concern, Gate, Next, Offer, OperatorCommand, PairView, Phase, Problem, ProtectionState, RunKind, Site, Step,
     StepEntry, StepStatus,
 };
 use understudy_fakes::side::Side;
@@ -46,6 +46,14 @@ impl Play<'_> {
         let is_forced = action.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
         let is_copied = self.sites.is_nearly_full() && self.sites.faults.borrow().is_empty();
         ensure!(!is_forced || !is_copied, "harmful advice: a failover would copy the full volume");
+        let is_route_retried =
+            |offer: &Offer| matches!(offer.order, OperatorCommand::Retry { step: Some(Step::Route(_)), .. });
+        let is_outdated =
+            self.judge.borrow().has_newer_point && self.sites.routed() == Side::A && !self.sites.is_route_split();
+        ensure!(
+            !is_outdated || !action.command().is_some_and(is_route_retried),
+            "harmful advice: a retry routes users to a clone that lacks the uploads of a newer recovery point"
+        );
         let Some(Offer { command, order: OperatorCommand::Declare { site, .. } }) = action.command() else {
             return Ok(());
         };
@@ -167,10 +175,7 @@ impl Play<'_> {
 
     /// Runs the commands that `status` shows in an alert or in the error of a step.
     fn follow_messages(&self, pair: &PairView) {
-        let shown = serde_json::json!(pair).to_string();
-        if self.sites.delete_jobs(|job| shown.contains(&format!("delete job {}`", job.name))) {
-            self.count_by_hand("delete_job");
-        }
+        self.delete_named_jobs(pair);
         let asks_for_password = |entry: &StepEntry| matches!(&entry.status, StepStatus::Stuck { message, .. } if message.contains("password"));
         if pair.run.iter().filter(|run| !run.has_ended()).flat_map(|run| &run.steps).any(asks_for_password) {
             self.sites.set_password(self.sites.routed());
@@ -180,6 +185,14 @@ impl Play<'_> {
         if pair.alerts.iter().any(|alert| alert.problem() == Problem::GrowingCanaries) {
             self.sites.renew_account(self.sites.routed());
             self.count_by_hand("renew_account");
+        }
+    }
+
+    /// Deletes each Job for which `status` shows that command.
+    pub(super) fn delete_named_jobs(&self, pair: &PairView) {
+        let shown = serde_json::json!(pair).to_string();
+        if self.sites.delete_jobs(|job| shown.contains(&format!("delete job {}`", job.name))) {
+            self.count_by_hand("delete_job");
         }
     }
 

@@ -79,6 +79,8 @@ pub struct Judge {
     /// The open run, as it began.
     pub run: Option<Run>,
     run_began_at: Duration,
+    /// Whether a move has begun that no run or `declare` has settled. Its alert covers the mirror.
+    is_unsettled: bool,
     /// Whether a return since the last successful one has said that uploads were not searched, and had a reason.
     has_not_searched: bool,
     /// Whether an operator has accepted that in the open run.
@@ -102,7 +104,7 @@ pub struct Judge {
     /// Since when the last approved failover may lose writes.
     approved_from: Option<Duration>,
     /// Whether users have worked at gz since then, for long enough that the standby has a recovery point of it.
-    has_newer_point: bool,
+    pub has_newer_point: bool,
     was_served: bool,
     /// When users ceased to be served, for the first time and for the last.
     down_at: Option<[Duration; 2]>,
@@ -250,6 +252,7 @@ impl Judge {
 
     pub fn lose_state(&mut self) {
         (self.has_lost_state, self.stop) = (true, advice::Stop::default());
+        self.is_unsettled = false;
         self.failovers.forget();
     }
 
@@ -270,12 +273,15 @@ impl Judge {
                     self.consent(Consent { is_failover: true, from: self.before(RPO_MAX), until: None });
                 }
             }
+            Record::RoleChanged { role, .. } => {
+                self.is_unsettled = matches!(role, Role::Moving { .. });
+                self.has_switched |= *role == Role::AtRemote;
+            }
             Record::PointArrived { point, .. } => drop(self.retention.arrived.insert(*point)),
             Record::Intent { step: Step::Release, .. } => {
                 self.has_used_older_point |= self.point.as_ref() < self.retention.arrived.last()
                     && self.run.as_ref().is_some_and(|run| run.named_point().is_some());
             }
-            Record::RoleChanged { role: Role::AtRemote, .. } => self.has_switched = true,
             Record::Intent { step: Step::Preserve, .. } => {
                 self.searched_at = self.searched_at.or(Some(self.run_began_at));
             }
@@ -313,6 +319,7 @@ impl Judge {
         }
         self.disturbed_at = now();
         self.has_accepted_no_search = false;
+        self.has_newer_point &= !has_succeeded;
         let has_moved = sites.routed() == Side::B;
         let has_overwritten = take(&mut self.has_overwritten);
         let was_used = |consent: &Consent| if consent.is_failover { has_moved } else { has_overwritten };
@@ -429,7 +436,8 @@ impl Judge {
         let no_witness = self.held("no witness", is_watching && sites.is_witness_gone());
         self.peace.watch(sites, is_watching && is_served);
         // Only an upload of a probe or a `sync` shows that Ceph works, and both need the site that the daemon stands by for.
-        let is_link_cut = sites.lacks(STORAGE_LINK.1) && sites.routed() == Side::A && self.run.is_none();
+        let is_link_cut =
+            sites.lacks(STORAGE_LINK.1) && sites.routed() == Side::A && self.run.is_none() && !self.is_unsettled;
         let link_cut = self.held("storage link is cut", is_link_cut).min(self.peace.length());
         let Some(pair) = status else { return Ok(()) };
         self.peace.check_status(sites, pair, link_cut)?;
@@ -519,13 +527,7 @@ impl Judge {
         );
         // The daemon deletes no data that it has said it keeps, or that no run in its journal has made (X9).
         if self.has_kept_image || self.has_lost_state {
-            let is_nexus = |object: &Value| object["kind"] == "Pod" && !is_of_job(object);
-            let is_known = pair.outstanding.removable_clone().is_some();
-            ensure!(
-                is_known || !world.b.kube.objects().iter().any(is_nexus),
-                "left over: a pod at sh that no run will remove"
-            );
-            return Ok(());
+            return if pair.outstanding.removable_clone().is_some() { Ok(()) } else { check_kept(world) };
         }
         let kinds =
             ["Pod", "Nexus", "StatefulSet", "Deployment", "NetworkPolicy", "PersistentVolumeClaim", "PersistentVolume"];
@@ -547,6 +549,17 @@ impl Judge {
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
         Ok(())
     }
+}
+
+/// Beside data that is kept, no Nexus stays at sh.
+fn check_kept(world: &World) -> anyhow::Result<()> {
+    let is_nexus = |object: &&Value| {
+        ["Pod", "Nexus", "StatefulSet", "Deployment"].iter().any(|kind| object["kind"] == *kind) && !is_of_job(object)
+    };
+    let left: Vec<_> =
+        world.b.kube.objects().iter().filter(is_nexus).map(|object| object["kind"].to_string()).collect();
+    ensure!(left.is_empty(), "left over: {left:?} at sh, which no run will remove");
+    Ok(())
 }
 
 /// Whether a return or a restore has not finished overwriting it.

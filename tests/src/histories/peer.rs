@@ -34,6 +34,7 @@ impl Play<'_> {
             say(&format!("=== at gz: {kind} {object} is deleted"));
             self.sites.world().a.kube.delete_all(|one| one["kind"] == **kind && one["metadata"]["name"] == **object);
         }
+        self.delete_named_jobs(&pair);
         // The error of a drill says so.
         if json!(pair).to_string().contains("publishes the prepared Nexus: delete it") {
             say("=== at gz: the Ingress is deleted");

@@ -20,7 +20,9 @@ impl Stop {
 
     pub(super) fn check(&mut self, record: &Record, open_run: Option<&Run>) -> anyhow::Result<()> {
         match record {
-            Record::Intent { step: Step::HandOver | Step::Stop, .. } => {
+            Record::Noted { step: Step::HandOver | Step::Stop, key, .. }
+                if ["frozen", "deleted"].contains(&key.as_str()) =>
+            {
                 let by = open_run.filter(|run| run.kind.is_return()).map(|run| run.id.clone());
                 *self = Self { is_open: by.is_some(), by, has_moved: false };
             }
