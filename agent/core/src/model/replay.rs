@@ -138,13 +138,16 @@ impl DurablePair {
                     self.automatic_wall_ms.push(at.wall_ms);
                 }
                 if run.is_moving() {
+                    // What the old site took after an abandoned move still counts: this run may be cancelled, too.
+                    let follows_a_move = matches!(self.role, Role::Moving { .. });
+                    let writable_for_ms = if follows_a_move { self.old_site.overlap_ms(at.wall_ms) } else { 0 };
+                    self.old_site = OldSite { writable_for_ms, ..OldSite::default() };
                     // This record alone makes the pair Moving, so a crash before the next record leaves a consistent
                     // state.
                     self.role = Role::Moving { run: run.id.clone() };
                     self.role_unrecorded = true;
                     self.route_skipped = false;
                     self.declared = false;
-                    self.old_site = OldSite::default();
                 }
                 if run.kind.is_switchover() {
                     self.planned = None;
