@@ -33,8 +33,11 @@ pub(crate) fn storage_link_down<'p>(pair: &'p Facts<'_>) -> Conclusion<'p> {
     supports.retain(|_| !proofs.is_empty());
     supports.extend(proofs);
     // The rest of the site may have followed.
-    let api = || pair.watch.seen.remote(pair.rules, Domain::ControlPlane).filter_map(|one| down_sign(pair, one));
-    Conclusion::new(Statement::StorageLinkDown, supports, || api().collect())
+    Conclusion::new(Statement::StorageLinkDown, supports, || {
+        let api = pair.watch.seen.remote(pair.rules, Domain::ControlPlane);
+        let down = Vec::from_iter(api.filter_map(|one| down_sign(pair, one)));
+        if down.is_empty() { lasting_failures(pair, Domain::ControlPlane) } else { down }
+    })
 }
 
 /// Ceph has lost the client of the node. Kubernetes shows no other reason for that, and Nexus has stored no upload since.
@@ -126,7 +129,12 @@ fn ceph_failures<'p>(pair: &'p Facts<'_>) -> Vec<Sign<'p>> {
     if is_ceph_silent(pair) {
         return ceph_probes(pair).filter_map(|one| down_sign(pair, one)).collect();
     }
-    let failing = pair.failure_histories(Site::Remote, |domain| domain == Domain::Storage).filter(|one| one.failing);
+    lasting_failures(pair, Domain::Storage)
+}
+
+/// The probes of a domain that keep failing. Unlike their signals, that outlasts a stall of the daemon.
+fn lasting_failures<'p>(pair: &'p Facts<'_>, of: Domain) -> Vec<Sign<'p>> {
+    let failing = pair.failure_histories(Site::Remote, move |domain| domain == of).filter(|one| one.failing);
     failing.filter_map(|history| failure_sign(pair, history)).collect()
 }
 
