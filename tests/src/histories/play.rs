@@ -323,6 +323,7 @@ impl Play<'_> {
                 None => false,
             },
             SET_POLICY => self.operator.set_policy().await,
+            NEED_FILES if !self.played.borrow().counts.contains_key(SET_POLICY) => false,
             NEED_FILES => self.operator.expect_expired_files().await?,
             PEER_MOVES => self.switch_over_from_gz().await.map(|()| true)?,
             START_PEER => self.start_peer().map(|()| true)?,
