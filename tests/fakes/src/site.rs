@@ -146,8 +146,9 @@ impl Site {
     }
 
     /// Upgrades the operator of Nexus, which chooses the version where the custom resource names none.
-    pub fn upgrade_operator(&self, version: &str) {
-        self.operator.upgrade(version);
+    /// Returns whether it had another version.
+    pub fn upgrade_operator(&self, version: &str) -> bool {
+        self.operator.upgrade(version)
     }
 
     /// Power off: every process of the site is gone, data and objects stay.

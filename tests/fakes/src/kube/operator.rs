@@ -111,8 +111,9 @@ impl NexusOperator {
     }
 
     /// Upgrades the operator. Each custom resource without a version stays as it is, and its pod gets this one.
-    pub fn upgrade(&self, version: &str) {
-        self.lock().own_version = Some(version.to_owned());
+    /// Returns whether it had another version.
+    pub fn upgrade(&self, version: &str) -> bool {
+        self.lock().own_version.replace(version.to_owned()).as_deref() != Some(version)
     }
 
     /// The node died: its processes are gone, the objects are not.

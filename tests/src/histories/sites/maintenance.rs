@@ -38,13 +38,13 @@ impl Sites {
         }
     }
 
-    /// Gives the operator at `side` the newest Nexus so far. Returns whether the pair's Nexus follows it.
+    /// Gives the operator at `side` the newest Nexus so far. Returns whether that is new to it, or the pair's Nexus follows it.
     pub fn upgrade_operator(&self, side: Side) -> bool {
-        self.world().site(side).upgrade_operator(&self.newest_tag());
+        let is_new = self.world().site(side).upgrade_operator(&self.newest_tag());
         if side != self.routed() {
             self.confirm_operator(side, &self.world().plan.namespace);
         }
-        self.does_operator_choose_version()
+        is_new || self.does_operator_choose_version()
     }
 
     /// What `preflight` asks of a pair without drills.
