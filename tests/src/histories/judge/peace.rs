@@ -81,7 +81,7 @@ impl Peace {
         let is_forced =
             protection.action.command().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
         let is_only_link = sites.lacks(STORAGE_LINK.1) && !sites.lacks("power on") && !sites.lacks("link on");
-        let has_storage = !sites.is_ceph_hung() && !sites.is_node_cut_off();
+        let has_storage = sites.has_data_volume() && !sites.is_ceph_hung() && !sites.is_node_cut_off();
         ensure!(
             !(is_forced && is_only_link && has_storage && sites.routed() == Side::A),
             "harmful advice: a failover for a cut storage link: {:?}",

@@ -29,6 +29,13 @@ impl Sites {
         self.world().a.kube.object("PersistentVolume", "", MOVED_VOLUME).is_some()
     }
 
+    /// Whether gz has a volume with the data of Nexus: it was neither deleted nor replaced by an empty one.
+    pub fn has_data_volume(&self) -> bool {
+        let World { a, plan, .. } = self.world();
+        let exists = a.kube.object("PersistentVolume", "", &plan.volume()).is_some() || self.has_moved_data();
+        exists && !self.has_empty_nexus()
+    }
+
     /// Stops Nexus at gz, copies its data to a new volume, and starts it there under the same PVC name.
     pub(super) async fn move_data(&self, deletes_old: bool) {
         let World { a, ceph, plan, .. } = self.world();
