@@ -89,20 +89,21 @@ fn publishes_a_service(fields: &Map<String, Value>, is_service: bool) -> bool {
 
 /// A Service or Ingress.
 pub(crate) struct Publisher {
-    title: String,
+    pub(crate) kind: String,
+    pub(crate) name: String,
     pub(crate) controller: Option<String>,
 }
 
 impl Publisher {
     fn of(object: &Value) -> Self {
         let [kind, name] = [&object["kind"], &object["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
-        Self { title: format!("{kind} {name}"), controller: controller_of(object) }
+        Self { kind: kind.to_owned(), name: name.to_owned(), controller: controller_of(object) }
     }
 }
 
 impl fmt::Display for Publisher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.title)
+        write!(f, "{} {}", self.kind, self.name)
     }
 }
 

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use kube::discovery::{Scope, pinned_kind};
 use serde_json::{Value, json};
 use understudy_config::CheckResult;
+use understudy_core::CheckFault;
 
 use super::drills::of_second_nexus;
 use crate::ReadContext;
@@ -59,14 +60,19 @@ async fn unpublished(client: &kube::Client, site: &str, objects: &WorkloadObject
 async fn published_early(client: &kube::Client, site: &str, objects: &WorkloadObjects) -> Option<CheckResult> {
     let labels = serde_json::from_value(objects.object["spec"]["template"]["metadata"]["labels"].clone()).ok()?;
     let what = published(client, &objects.namespace, &labels).await.ok()??;
-    Some(CheckResult::error(match &what.controller {
-        Some(controller) => {
-            format!(
-                "{what} at {site} would publish a prepared Nexus before the approval: turn it off in {controller}, which makes it"
-            )
-        }
-        None => format!("{what} at {site} would publish a prepared Nexus before the approval: delete it"),
-    }))
+    Some(match &what.controller {
+        Some(controller) => CheckResult::error(format!(
+            "{what} at {site} would publish a prepared Nexus before the approval: turn it off in {controller}, which makes it"
+        )),
+        None => CheckResult::error(format!(
+            "{what} at {site} would publish a prepared Nexus before the approval: delete it"
+        ))
+        .with_fault(CheckFault::PublishesEarly {
+            kind: what.kind,
+            namespace: objects.namespace.clone(),
+            name: what.name,
+        }),
+    })
 }
 
 /// A warning if the standby site has a record that Helm would take in place of the exported one.

@@ -144,7 +144,7 @@ impl Play<'_> {
                 sites.set_password(sites.routed());
                 self.enter("understudy reload", pair, host).await
             }
-            Act::ReplaceObject { kind, object, .. } => {
+            Act::ReplaceObject { kind, object, .. } | Act::DeleteObject { kind, object, .. } => {
                 let is_it = |one: &Value| one["kind"] == **kind && one["metadata"]["name"] == **object;
                 !sites.world().b.kube.delete_all(is_it).is_empty()
             }

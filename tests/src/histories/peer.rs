@@ -30,7 +30,9 @@ impl Play<'_> {
         say(&format!("status at gz: {}", json!(pair.protection)));
         let stops_production = pair.protection.action.act() == Some(&Act::StopNexus { site: Site::Remote });
         ensure!(!stops_production, "harmful advice: the daemon at gz says to stop the Nexus that serves users");
-        if let Some(Act::ReplaceObject { kind, object, .. }) = pair.protection.action.act() {
+        if let Some(Act::ReplaceObject { kind, object, .. } | Act::DeleteObject { kind, object, .. }) =
+            pair.protection.action.act()
+        {
             say(&format!("=== at gz: {kind} {object} is deleted"));
             self.sites.world().a.kube.delete_all(|one| one["kind"] == **kind && one["metadata"]["name"] == **object);
         }

@@ -66,6 +66,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         Concern::NotReady { .. } => set_image_aside(situation)
             .or_else(|| free_claim(situation))
             .or_else(|| replace_object(situation))
+            .or_else(|| delete_publisher(situation))
             .unwrap_or_default()
             .see(read(situation, "preflight")),
         Concern::LossUnknown => set_image_aside(situation).unwrap_or_else(|| see(read(situation, "why"))),
@@ -212,6 +213,20 @@ fn replace_object(situation: &Situation<'_>) -> Option<Advice> {
              delete it if no pod at {here} needs it: `kubectl -n {namespace} delete {kind} {name}`. Then run `understudy preflight`"
         );
         let act = Act::ReplaceObject { kind: kind.clone(), namespace: namespace.clone(), object: name.clone() };
+        Some(Advice::by_hand(act, text))
+    })
+}
+
+/// An object that publishes Nexus can stay here after a move that was not completed.
+fn delete_publisher(situation: &Situation<'_>) -> Option<Advice> {
+    let here = situation.name(Site::Local);
+    situation.failover.faults.iter().find_map(|fault| {
+        let CheckFault::PublishesEarly { kind, namespace, name } = fault else { return None };
+        let text = format!(
+            "{kind} {name} at {here} would publish a prepared Nexus before the approval. Delete it there: \
+             `kubectl -n {namespace} delete {kind} {name}`. Then run `understudy preflight`"
+        );
+        let act = Act::DeleteObject { kind: kind.clone(), namespace: namespace.clone(), object: name.clone() };
         Some(Advice::by_hand(act, text))
     })
 }

@@ -37,6 +37,15 @@ pub enum CheckFault {
         /// Its name.
         name: String,
     },
+    /// A Service or an Ingress at this site would publish a prepared Nexus, and no controller would create it again.
+    PublishesEarly {
+        /// `Service` or `Ingress`.
+        kind: String,
+        /// Its namespace.
+        namespace: String,
+        /// Its name.
+        name: String,
+    },
 }
 
 impl FailedCheck {

@@ -183,6 +183,15 @@ pub enum Act {
         /// Its name.
         object: String,
     },
+    /// Delete a Service or an Ingress at this site that would publish a prepared Nexus.
+    DeleteObject {
+        /// `Service` or `Ingress`.
+        kind: String,
+        /// Its namespace.
+        namespace: String,
+        /// Its name.
+        object: String,
+    },
     /// Repair the damaged data.
     RepairData,
     /// Fix the cause that the report of the failed drill names.
