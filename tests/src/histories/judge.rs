@@ -24,7 +24,7 @@ use understudy_agent::journal::{self, Entry};
 use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
     Authority, Concern, Doubt, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record,
-    RecoveryPoint, Role, Run, RunKind, Step, StepResult,
+    RecoveryPoint, Role, Run, RunId, RunKind, Step, StepResult,
 };
 use understudy_fakes::ceph::model::Image;
 use understudy_fakes::effects::Kind;
@@ -282,7 +282,9 @@ impl Judge {
                 self.has_used_older_point |= self.point.as_ref() < self.retention.arrived.last()
                     && self.run.as_ref().is_some_and(|run| run.named_point().is_some());
             }
-            Record::Intent { step: Step::Preserve, .. } => {
+            Record::Intent { step: Step::Preserve, run, .. } => {
+                // The state directory may be lost before the run ends.
+                self.read_lists(run, hosts);
                 self.searched_at = self.searched_at.or(Some(self.run_began_at));
             }
             Record::Intent { step: Step::Overwrite, .. } => self.has_overwritten = true,
@@ -313,6 +315,13 @@ impl Judge {
         }
     }
 
+    /// Takes the files that `run` has listed as not copied.
+    fn read_lists(&mut self, run: &RunId, hosts: &RefCell<Vec<Host>>) {
+        let list =
+            |host: &Host| std::fs::read_to_string(host.state.join(format!("runs/{run}/only-at-the-old-site.txt")));
+        self.listed.extend(hosts.borrow().iter().flat_map(list));
+    }
+
     fn ended(&mut self, run: &Run, has_succeeded: bool, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
         if run.kind.is_isolated() {
             return;
@@ -331,9 +340,7 @@ impl Judge {
         if has_moved {
             self.diverged_at.get_or_insert(now());
         }
-        let list =
-            |host: &Host| std::fs::read_to_string(host.state.join(format!("runs/{}/only-at-the-old-site.txt", run.id)));
-        self.listed.extend(hosts.borrow().iter().flat_map(list));
+        self.read_lists(&run.id, hosts);
         // An outage ends a return that has switched the route, and an alert says that its clone is kept.
         let is_home = run.kind == RunKind::Return && self.has_switched && !has_moved;
         self.has_kept_image |= is_home && !has_succeeded;
