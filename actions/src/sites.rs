@@ -1,4 +1,4 @@
-//! One reading of both sites and the route (X9). Only reads; the core decides what follows. Start reading at [`read`].
+//! One reading of both sites and the route (X9). It changes no site; the core decides what follows. Start reading at [`read`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,13 +7,14 @@ use futures::future::{join, join_all};
 use tokio::time::timeout;
 use understudy_core::{
     CanarySpace, HealthQuery, HealthReading, ImageMark, ImageName, ImageRole, Mapping, SiteReading, SitesReading,
-    VolumeState,
+    VolumeState, Writes,
 };
 
 use super::route::current;
 use crate::clones::{cli, serving};
 use crate::nexus::{canary_files, health, store_access};
 use crate::rbd::{claims, clients, marks};
+use crate::workload::data_version;
 use crate::{Move, ReadContext, Site, StepError};
 
 /// A site that is down must not hold up the reading of the other one for long.
@@ -35,6 +36,12 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
         roles(&local, &images),
         roles(&remote, &images),
     );
+    // The old site may come back with a newer Nexus than any recovery point has recorded. A fence or an operator may delete it soon.
+    let is_old_site_back =
+        local_nexus == Writes::Accepted && remote_nexus != Writes::NoAnswer && remote_volume != VolumeState::Unknown;
+    if is_old_site_back && ctx.pair.takes_points() {
+        Box::pin(data_version::follow_pod(ctx)).await;
+    }
     let mut stayed = None;
     // After a `stay` Nexus uses an image that the settings do not name. A site that is down is not waited for twice.
     if let VolumeState::Other { image: Some(image) } = &local_volume {

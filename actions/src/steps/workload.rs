@@ -43,7 +43,7 @@ pub(crate) async fn deploy(ctx: &Context) -> Result<StepDone, StepError> {
         return Ok(StepDone::with_detail("the pair has no deploy.manifest: nothing to deploy"));
     }
     if ctx.input.kind.is_failover() {
-        Box::pin(data_version::note_after_promotion(ctx)).await?;
+        Box::pin(data_version::note_late_upgrade(ctx, &ctx.local())).await?;
     }
     ctx.local().remove_placeholder(ctx, false).await;
     let bundle = ctx.pair.restore.as_ref().map(|_| ctx.bundle()).transpose()?;

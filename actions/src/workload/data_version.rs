@@ -183,7 +183,7 @@ fn file(ctx: &ReadContext) -> PathBuf {
     file_of(&ctx.state, &ctx.pair.name)
 }
 
-/// What the daemon has seen at the active site. A pair without recovery points has no other record.
+/// What the daemon has seen at the other site. A pair without recovery points has no other record.
 fn file_of(state: &Path, pair: &str) -> PathBuf {
     state.join("pods").join(format!("{}.versions.json", as_file_name(pair)))
 }
@@ -284,20 +284,24 @@ pub(crate) async fn note_before_stop(ctx: &Context, site: &Site<'_>) -> Result<(
     }
 }
 
-/// Records on a promoted image an upgrade that came after the last recovery point, such as one during a pause.
-pub(crate) async fn note_after_promotion(ctx: &Context) -> Result<(), StepError> {
+/// Records on the image at `site` an upgrade that came after the last recovery point, such as one during a pause or just before an
+/// outage. Call it before Nexus starts on the newest data of the other site: after a promotion, or on the image there.
+pub(crate) async fn note_late_upgrade(ctx: &Context, site: &Site<'_>) -> Result<(), StepError> {
     let seen: Record = load(&file(ctx)).unwrap_or_default();
     // As one that is not ready, it counts only if it is newer.
     let running = seen.last().cloned().map(|writer| Running { writer, is_ready: false, pinned: None });
-    note(ctx, &ctx.local(), wall_ms(), running).await
+    note(ctx, site, wall_ms(), running).await
 }
 
-/// Returns the container image of Nexus at the active site, and whether it is ready. Keeps the list in the state directory.
+/// Returns the container image of Nexus at the other site, and whether it is ready. Keeps the list in the state directory.
 pub async fn follow_pod(ctx: &ReadContext) -> Option<(String, bool)> {
     let running = running(&ctx.remote()).await?;
-    let mut record: Record = load(&file(ctx)).unwrap_or_default();
+    let stored: Record = load(&file(ctx)).unwrap_or_default();
+    let mut record = stored.clone();
     record.follow(0, Some(running.clone()));
-    save(&file(ctx), &json!(record).to_string()).ok()?;
+    if record != stored {
+        save(&file(ctx), &json!(record).to_string()).ok()?;
+    }
     Some((running.pinned.unwrap_or(running.writer.image), running.is_ready))
 }
 

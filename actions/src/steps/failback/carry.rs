@@ -15,6 +15,7 @@ use crate::context::verdict::Verdict;
 use crate::nexus::divergence::Divergence;
 use crate::nexus::late_uploads::{self, Carry};
 use crate::rbd::{marks, snapshots};
+use crate::workload::data_version;
 use crate::workload::start::{Saved, Until};
 use crate::workload::writes::Method;
 use crate::{Context, ReadContext, StepDone, StepError};
@@ -87,6 +88,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         if overwritten_ms.is_some() {
             return warn(ctx, format!("Nexus at {there} is stopped, so any uploads to it since the last return")).await;
         }
+        Box::pin(data_version::note_late_upgrade(ctx, &sites.there)).await?;
         sites.there.start(ctx, Saved::ByMove, Until::Created(sites.there.start_limit())).await?;
     }
     ctx.note(WAITS, &sites.there.start_limit().as_secs()).await?;
