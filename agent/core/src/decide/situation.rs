@@ -173,7 +173,7 @@ fn data_state<'p>(pair: &'p Facts<'_>, sites: Option<&SitesReading>) -> DataStat
         is_unread: sites.is_none() && pair.awaits_reading(),
         left,
         promoted,
-        has_remote_uploads: is_abandoned.then(|| durable.old_site.overlap_ms(pair.now.wall_ms) > 0),
+        has_remote_uploads: is_abandoned.then(|| durable.old_site.may_have_uploads(pair.now.wall_ms)),
         has_newer_point: pair.is_copy_gone()
             && sites.is_some_and(|sites| sites.can_serve(Site::Remote) != Some(true))
             && holds_point_after_clone(pair),

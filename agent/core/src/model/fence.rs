@@ -54,6 +54,9 @@ pub struct OldSite {
     /// For how long at most it took writes before that, in milliseconds.
     #[serde(default)]
     pub writable_for_ms: u64,
+    /// Whether it may have taken writes after an earlier move that was abandoned, and that nothing has settled since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_earlier_writes: bool,
 }
 
 impl OldSite {
@@ -69,6 +72,11 @@ impl OldSite {
     pub fn overlap_ms(&self, wall_ms: i64) -> u64 {
         let open = self.writable_since_wall_ms.and_then(|since| u64::try_from(wall_ms.saturating_sub(since)).ok());
         self.writable_for_ms.saturating_add(open.unwrap_or(0))
+    }
+
+    /// Whether it may have uploads that this site lacks, from this move or from an abandoned one before it.
+    pub(crate) fn may_have_uploads(&self, wall_ms: i64) -> bool {
+        self.has_earlier_writes || self.overlap_ms(wall_ms) > 0
     }
 
     /// Takes a change that happened between `after_wall_ms` and `wall_ms`.

@@ -140,8 +140,8 @@ impl DurablePair {
                 if run.is_moving() {
                     // What the old site took after an abandoned move still counts: this run may be cancelled, too.
                     let follows_a_move = matches!(self.role, Role::Moving { .. });
-                    let writable_for_ms = if follows_a_move { self.old_site.overlap_ms(at.wall_ms) } else { 0 };
-                    self.old_site = OldSite { writable_for_ms, ..OldSite::default() };
+                    let has_earlier_writes = follows_a_move && self.old_site.may_have_uploads(at.wall_ms);
+                    self.old_site = OldSite { has_earlier_writes, ..OldSite::default() };
                     // This record alone makes the pair Moving, so a crash before the next record leaves a consistent
                     // state.
                     self.role = Role::Moving { run: run.id.clone() };
