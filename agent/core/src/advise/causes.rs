@@ -204,7 +204,12 @@ fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
 fn other_nexus(situation: &Situation<'_>) -> Advice {
     let site = situation.intent.serving;
     if situation.health.is_on_own_volume {
-        return go_back(situation);
+        let advice = go_back(situation);
+        let text = format!(
+            "First look whether Nexus has its artifacts. If it has, run `understudy init --renew`, and restore nothing. If not: {}",
+            advice.text
+        );
+        return Advice { text, ..advice };
     }
     let text = format!(
         "Stop that Nexus, and bind its claim at {} to the old volume again. Uploads to the empty Nexus stay on its own volume",
