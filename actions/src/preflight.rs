@@ -50,7 +50,7 @@ use crate::context::check::at_standby;
 use crate::exports::dry_run;
 use crate::k8s::lease;
 use crate::k8s::object::Object;
-use crate::nexus::verify::{ARTIFACTS_CHECK, REPOSITORIES_CHECK};
+use crate::nexus::verify::{ARTIFACTS_CHECK, LOGIN_CHECK, REPOSITORIES_CHECK};
 use crate::steps::storage::{self, volume_replication};
 
 /// A group of checks that takes longer is skipped.
@@ -67,13 +67,25 @@ pub fn is_only_a_risk(result: &CheckResult) -> bool {
     [EXPORTS, mirror::DIRECTION, mirror::SCHEDULE, nexus::SAMPLE, version::NAME].contains(&result.key.as_str())
 }
 
+/// Whether it is one of the results of [`route_targets`].
+pub fn is_of_route_target(result: &CheckResult) -> bool {
+    result.key.strip_prefix("route-").is_some_and(|number| number.parse::<usize>().is_ok())
+}
+
+/// Only the checks of the route's targets. They are quick, and need nothing of the active site.
+pub async fn route_targets(ctx: &ReadContext) -> Vec<CheckResult> {
+    routes::of_targets(ctx).await.0.into_iter().filter(is_of_route_target).collect()
+}
+
 /// A failed check as the core gets it.
 pub fn for_core(result: CheckResult) -> FailedCheck {
     let text = result.to_string();
     let fault = match result.key.as_str() {
         REPOSITORIES_CHECK | ARTIFACTS_CHECK => Some(CheckFault::LostByProduction),
+        LOGIN_CHECK => Some(CheckFault::LoginRefused),
         "pod" | "nodes" => Some(CheckFault::PodRefused),
         version::NAME => Some(CheckFault::OlderOperator),
+        _ if is_of_route_target(&result) => Some(CheckFault::RouteRefuses),
         _ => result.fault,
     };
     FailedCheck { name: result.key, text, fault }

@@ -12,6 +12,7 @@ use understudy_core::{
 
 use super::route::current;
 use crate::clones::{cli, serving};
+use crate::k8s::pods;
 use crate::nexus::{canary_files, health, store_access};
 use crate::rbd::{claims, clients, marks};
 use crate::workload::data_version;
@@ -56,6 +57,10 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
             remote_roles.extend(roles(&remote, one).await);
         }
     }
+    let is_prepared_ready = match &local_volume {
+        VolumeState::Clone(clone) if !clone.may_have_served() => is_nexus_ready(ctx).await,
+        _ => None,
+    };
     let sites = SitesReading {
         local: SiteReading { volume: local_volume, nexus: local_nexus, roles: local_roles },
         remote: SiteReading { volume: remote_volume, nexus: remote_nexus, roles: remote_roles },
@@ -64,8 +69,15 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
         targets: route.targets,
         clients: clients.ok().and_then(Result::ok),
         stayed,
+        is_prepared_ready,
     };
     (sites, route.ttl)
+}
+
+/// Whether a pod of Nexus is ready at the daemon's site; `None` if that cannot be read.
+async fn is_nexus_ready(ctx: &ReadContext) -> Option<bool> {
+    let read = timeout(WITHIN / 2, ctx.bundle().ok()?.read_pods(ctx.standby().ok()?)).await;
+    Some(read.ok()?.ok()?.nexus.iter().any(pods::is_ready))
 }
 
 /// Reads the Nexus that serves users.

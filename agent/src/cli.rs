@@ -7,6 +7,7 @@ mod arguments;
 mod capture;
 mod client;
 mod commands;
+mod consent;
 mod declare;
 mod dry_run;
 mod effects;

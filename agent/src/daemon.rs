@@ -419,6 +419,9 @@ impl EventLoop {
                 give(reply, self.state().durable(pair).map_or(0, |durable| durable.old_site.writable_for_ms));
             }
             Incoming::StandsBy { pair, reply } => give(reply, self.stands_by(pair)),
+            Incoming::IsAsked { pair, reply } => {
+                give(reply, self.state().durable(pair).is_some_and(|durable| durable.request.is_some()))
+            }
             Incoming::HealthQuery { pair, reply } => {
                 give(reply, self.state().health_query(&self.policy, pair, clock::now()))
             }
@@ -578,6 +581,15 @@ impl EventLoop {
             {
                 understudy_clients::nexus::logins::end_pauses();
             }
+            // After a restart no record names the kind of the open run.
+            if let Record::Intent { pair, run, .. } = record
+                && let Some(id) = self.pair_named(pair.as_str())
+                && let Some(open) =
+                    self.state().durable(id).and_then(DurablePair::open_run).filter(|open| open.id == *run)
+            {
+                let open = open.clone();
+                self.observer.open(pair.as_str(), &open);
+            }
             self.observer.observe(now, record);
         }
         self.share(now, records);
@@ -642,7 +654,6 @@ impl EventLoop {
             }
             Command::RunStep { pair, input } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
-                    self.observer.name(&input.run, input.kind);
                     let span = self.observer.span(&input.run, input.step);
                     self.runner.start(pair, resources, *input, self.run_began(pair), span);
                 }

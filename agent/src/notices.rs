@@ -243,7 +243,7 @@ impl Notices {
         if let Notice::RunEnded { run, how, about, .. } = &notice {
             event.key = key_of(&json!([self.shared.site, scope, run, about.started_wall_ms, how]));
         }
-        if let Notice::Request { request, .. } = notice {
+        if let Notice::Request { request, .. } | Notice::RequestChanged { request } = notice {
             self.shared.links.iter().for_each(|links| event.body["link"] = json!(links.approval(&request)));
             event.request = Some(Box::new((*request, sites.clone())));
             self.shared.set_request(scope, event.clone());

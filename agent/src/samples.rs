@@ -142,6 +142,7 @@ pub fn run() -> Run {
     };
     Run {
         removed_clone: None,
+        operator_waits: understudy_core::OperatorWaits::default(),
         id: run_id(),
         kind: RunKind::default(),
         destination: sites().local,
@@ -228,6 +229,11 @@ pub fn every_kind() -> Vec<Record> {
         Record::Gates { pair: pair(), at: Step::PromoteRecheck, gates: vec![gate] },
         Record::Requested { request: Box::new(request()) },
         Record::Escalated { pair: pair(), request: "nexus-1".into() },
+        Record::ObstaclesChanged {
+            pair: pair(),
+            request: "nexus-1".into(),
+            obstacles: vec!["sh would not serve".into()],
+        },
         approved(),
         Record::Voided { pair: pair(), request: "nexus-1".into(), why: "web is Up".into() },
         Record::Refused { pair: pair(), by: "uid 7".into(), command: "approve".into(), why: "expired".into() },

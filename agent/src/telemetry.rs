@@ -65,14 +65,18 @@ mod tests {
     use axum::Router;
     use axum::routing::post;
     use bytes::Bytes;
+    use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+    use opentelemetry_proto::tonic::trace::v1::Span;
+    use prost::Message as _;
     use tokio::sync::mpsc;
+    use understudy_core::{Now, Record, RunKind};
 
     use super::*;
     use crate::samples::failover;
     use crate::telemetry::observe::Observer;
 
-    #[tokio::test]
-    async fn a_plan_is_exported_as_a_trace_with_a_span_for_each_step() {
+    /// The spans that a collector gets for `records`.
+    async fn received_spans(records: Vec<(Now, Record)>) -> Vec<Span> {
         install_provider();
         let (bodies, mut received) = mpsc::unbounded_channel();
         let collector = collector(bodies).await;
@@ -81,16 +85,34 @@ mod tests {
         {
             let _guard = tracing::subscriber::set_default(Registry::default().with(traces.spans()));
             let mut observer = Observer::new(Arc::default());
-            for (at, record) in failover() {
-                observer.observe(at, &record);
-            }
+            records.iter().for_each(|(at, record)| observer.observe(*at, record));
         }
-
         traces.shutdown().await;
+        let [resource] = &ExportTraceServiceRequest::decode(received.recv().await.unwrap()).unwrap().resource_spans[..]
+        else {
+            panic!("one daemon is one resource");
+        };
+        assert!(format!("{:?}", resource.resource).contains("standby-b"));
+        resource.scope_spans.iter().flat_map(|scope| scope.spans.clone()).collect()
+    }
 
-        let body = received.recv().await.unwrap();
-        for name in ["failover", "recheck", "route-check", "standby-b", "nexus-1"] {
-            assert!(body.windows(name.len()).any(|w| w == name.as_bytes()), "{name} is not in the export");
+    #[tokio::test]
+    async fn a_run_is_exported_as_a_trace_with_the_name_of_its_kind_and_a_span_for_each_step() {
+        for kind in [RunKind::Failover, RunKind::Takeover, RunKind::Drill, RunKind::Return, RunKind::Restore] {
+            let mut records = failover();
+            for (_, record) in &mut records {
+                if let Record::RunStarted { run, .. } = record {
+                    run.kind = kind;
+                }
+            }
+
+            let spans = received_spans(records).await;
+
+            let (roots, steps): (Vec<_>, Vec<_>) = spans.iter().partition(|span| span.parent_span_id.is_empty());
+            assert_eq!(roots.iter().map(|root| root.name.clone()).collect::<Vec<_>>(), [kind.to_string()]);
+            assert!(format!("{:?}", roots[0].attributes).contains("nexus-1"));
+            assert!(steps.iter().all(|step| step.parent_span_id == roots[0].span_id));
+            assert!(["recheck", "route-check"].iter().all(|name| steps.iter().any(|step| step.name == *name)));
         }
     }
 

@@ -2,11 +2,14 @@
 //!
 //! An object that already exists is compared, as the step `restore` does. Start reading at [`all`].
 
+use std::sync::Arc;
+
 use serde_json::json;
 use understudy_clients::rbd::ENOENT;
 use understudy_config::CheckResult;
 use understudy_core::CheckFault;
 
+use super::store::with_version;
 use crate::clones::{removal, serving};
 use crate::context::check::at_standby;
 use crate::k8s::call::lacks_namespace;
@@ -54,6 +57,13 @@ pub(crate) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         }
     }
     results
+}
+
+/// The first object of this version of the exports that exists at the standby site with other content.
+pub(crate) async fn differing_object(ctx: &ReadContext, version: &str) -> Option<CheckFault> {
+    let pair = Arc::new(with_version(&ctx.pair, &ctx.state, version));
+    let mut faults = all(&ReadContext { pair, ..ctx.clone() }).await.into_iter().filter_map(|result| result.fault);
+    faults.find(|fault| matches!(fault, CheckFault::ObjectDiffers { .. }))
 }
 
 fn without_namespace(ctx: &ReadContext, namespace: &str) -> CheckResult {

@@ -6,9 +6,9 @@ use serde_json::json;
 use tokio::time::{Instant, timeout};
 use understudy_clients::clock;
 use understudy_clients::nexus::{Again, NexusError, ReadOnly, Writable};
+use understudy_core::Doubt;
 
 use super::App;
-use super::verify::LOGIN;
 use crate::context::poller::Poller;
 use crate::k8s::pods;
 use crate::{Context, Failed, StepError};
@@ -38,9 +38,16 @@ impl App<'_> {
 
     /// Ends the read-only mode, and reads that back. A Nexus without the mode takes writes anyway.
     pub(crate) async fn release(&self, ctx: &Context) -> Result<(), StepError> {
-        if self.site.is_local && ctx.input.accepted_doubts.iter().any(|name| name == LOGIN) {
-            return self.release_by_restart(ctx).await;
+        // That doubt may have been accepted in advance, and the login may work after all.
+        let may_restart = self.site.is_local && ctx.input.accepted_doubts.iter().any(|name| name == Doubt::LOGIN);
+        match self.release_by_request(ctx).await {
+            Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_))) => Err(error),
+            Err(_refused) if may_restart => self.release_by_restart(ctx).await,
+            released => released,
         }
+    }
+
+    async fn release_by_request(&self, ctx: &Context) -> Result<(), StepError> {
         let sent = self.api.release(ctx.gate.permit().await?).await;
         sent.map_err(|error| of_command("failed to end the read-only mode", error))?;
         match self.frozen_reason().await? {

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use understudy_clients::nexus::{AT_LIMIT, Again, NamedChecks, NexusError, ReadOnly, Writable};
 use understudy_clients::text::brief;
 use understudy_core::note::POINT;
-use understudy_core::{Finding, RecoveryPoint, Step};
+use understudy_core::{Doubt, Finding, RecoveryPoint, Step};
 
 use self::artifacts::Faults;
 use self::checks::Checks;
@@ -31,11 +31,10 @@ use crate::{Context, Failed, Gatekeeper, ReadContext, StepError};
 
 /// The name of the preflight check that production has `verify.repositories`.
 pub(crate) const REPOSITORIES_CHECK: &str = "nexus repositories";
+/// The same for the login.
+pub(crate) const LOGIN_CHECK: &str = "nexus login";
 /// The same for `verify.artifacts`.
 pub(crate) const ARTIFACTS_CHECK: &str = "nexus artifacts";
-
-/// The name of the doubt about a refused login.
-pub(super) const LOGIN: &str = "login";
 
 /// How long a check ahead repeats a request. It asks a Nexus that serves users, and not one that is starting.
 const ASKED_AHEAD_FOR: Duration = Duration::from_secs(5);
@@ -61,7 +60,7 @@ impl App<'_> {
             let text = format!(
                 "the read-only state of {source} was replicated: Nexus at {site} is read-only{reason}. Accepting this ends that state"
             );
-            if summary.doubt("read-only".into(), text) && !summary.has_doubts() {
+            if summary.doubt(Doubt::READ_ONLY.into(), text) && !summary.has_doubts() {
                 self.release(ctx).await?;
                 // That may have restarted Nexus.
                 self.checks(Some(&*ctx.gate), deadline).until_writable(summary).await?;
@@ -92,13 +91,30 @@ impl App<'_> {
         }
         match self.checks(Some(&*ctx.gate), deadline).plant(ctx, summary).await {
             Err(error @ StepError::Permanent { .. }) => {
-                if summary.doubt("upload".into(), error.with_causes()) {
+                if summary.doubt(Doubt::UPLOAD.into(), error.with_causes()) {
                     ctx.note(REFUSED, &error.with_causes()).await?;
                 }
                 Ok(Finding::Nothing)
             }
             planted => planted,
         }
+    }
+
+    /// Adds the doubt that [`App::plant_nonce`] would add later for a missing repository, so that an operator gets all doubts at once.
+    pub(crate) async fn foresee_upload(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
+        let is_tried =
+            self.api.has_login() && !summary.is_locked_out && last_write::repositories_instead(ctx)?.is_none();
+        let name = &self.settings.canary_repository;
+        if is_tried
+            && !summary.is_accepted(Doubt::UPLOAD)
+            && self.api.repositories().await.is_ok_and(|found| found.iter().all(|repository| repository.name != *name))
+        {
+            let site = self.site.name();
+            let text =
+                format!("Nexus at {site} has no repository {name}, so no upload can prove that users reach {site}");
+            summary.doubt(Doubt::UPLOAD.into(), text);
+        }
+        Ok(())
     }
 
     /// Checks a Nexus that takes no writes yet: everything but what would change it.
@@ -129,9 +145,9 @@ impl App<'_> {
             checks.login(&mut summary).await
         };
         if let Err(error) = known.await {
-            return vec![("nexus login", Err(error))];
+            return vec![(LOGIN_CHECK, Err(error))];
         }
-        let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(summary.take_new())))];
+        let mut parts = vec![(LOGIN_CHECK, checks.may_freeze().await.and(Ok(summary.take_new())))];
         let mut expected = ctx.pair.verify.repositories.clone();
         if api.has_login() && !expected.contains(&nexus.canary_repository) {
             expected.push(nexus.canary_repository.clone());
@@ -194,7 +210,7 @@ impl Checks<'_> {
                      before or after a change of the password",
                     self.site
                 );
-                summary.doubt(LOGIN.into(), text);
+                summary.doubt(Doubt::LOGIN.into(), text);
                 Ok(())
             }
             checked => summary.doubt_failure("node", checked),

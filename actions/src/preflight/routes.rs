@@ -28,6 +28,19 @@ const NEXUS_STARTS: Duration = Duration::from_secs(120);
 const RESOLVE_WITHIN: Duration = Duration::from_secs(3);
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
+    let (mut results, readings) = of_targets(ctx).await;
+    let (servers, hidden, hosts, rivals) = tokio::join!(
+        route_check::dry_run_check(ctx),
+        hidden_primary(ctx),
+        hosts::all(ctx, &readings),
+        write_back::all(ctx, &readings)
+    );
+    results.extend(servers.into_iter().map(|(name, tried)| at_standby(name, tried)));
+    results.into_iter().chain(hidden).chain(hosts).chain(rivals).collect()
+}
+
+/// The results of the targets, and what each has answered.
+pub(super) async fn of_targets(ctx: &ReadContext) -> (Vec<CheckResult>, Vec<Reading>) {
     let (mut results, mut readings) = (Vec::new(), Vec::new());
     for (n, tried) in
         join_all(ctx.pair.route.iter().map(|target| dry_run_check(ctx, target))).await.into_iter().enumerate()
@@ -45,7 +58,14 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
                 results.push(CheckResult::ok(trial.detail).named(&name));
                 results.extend(warnings.map(|warning| CheckResult::warning(warning).named(format!("{name} records"))));
                 if !trial.is_write_tried {
-                    let why = "only a switch shows whether the daemon may change it: try `understudy switchover` once";
+                    let why = match ctx.pair.purpose().is_failover() {
+                        true => {
+                            "only a switch shows whether the daemon may change it: try `understudy switchover` once"
+                        }
+                        false => {
+                            "only a switch shows whether the daemon may change it: try `understudy failover --force --reason test` once, and then `understudy return`"
+                        }
+                    };
                     results.push(CheckResult::skipped(why.into()).named(format!("{name} write")));
                 }
                 reading = trial.reading;
@@ -54,14 +74,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         }
         readings.push(reading);
     }
-    let (servers, hidden, hosts, rivals) = tokio::join!(
-        route_check::dry_run_check(ctx),
-        hidden_primary(ctx),
-        hosts::all(ctx, &readings),
-        write_back::all(ctx, &readings)
-    );
-    results.extend(servers.into_iter().map(|(name, tried)| at_standby(name, tried)));
-    results.into_iter().chain(hidden).chain(hosts).chain(rivals).collect()
+    (results, readings)
 }
 
 /// `None` if nothing reads it.

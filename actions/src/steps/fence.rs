@@ -30,6 +30,9 @@ use crate::{Context, ReadContext, StepDone, StepError, TemplateVars, hook};
 /// the failover.
 const WITHIN: Duration = Duration::from_secs(20);
 
+/// A Nexus without its storage answers at once, or never.
+const WITHOUT_STORAGE: Duration = Duration::from_millis(750);
+
 /// Refuses a switchover unless Nexus at the active site can take its last upload, and can be made read-only or else be stopped.
 pub(crate) async fn check(ctx: &ReadContext) -> Result<(), StepError> {
     let site = ctx.remote();
@@ -82,6 +85,9 @@ pub(crate) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod
                 "volumes of {}: not demoted, because its workload may still run",
                 ctx.active_site()
             ))),
+            Part::ReadOnly if ctx.input.may_stay_unfenced => timeout(WITHOUT_STORAGE, apply_part(ctx, part, share))
+                .await
+                .unwrap_or_else(|_late| Ok(late("the request to make Nexus read-only", WITHOUT_STORAGE))),
             part => apply_part(ctx, part, share).await,
         };
         match done {

@@ -20,6 +20,7 @@ pub(crate) mod flatten;
 pub(crate) mod full_copy;
 pub(crate) mod hold;
 pub(crate) mod last_point;
+mod node_port;
 mod ownership;
 pub(crate) mod release;
 mod room;

@@ -81,11 +81,12 @@ async fn check(ctx: &Context, direction: &Move<'_>, deadline: Instant) -> Result
             _ => Ok(summary.into_done(Finding::Nothing)),
         };
     };
-    if summary.items == 0 && !summary.is_locked_out {
-        summary.doubt(
-            "unchecked".into(),
-            "no data was checked, because no artifact is known and no canary was found".into(),
-        );
+    // The step `check` of a takeover has read more, and has raised this doubt before the approval.
+    if !ctx.input.kind.is_takeover() {
+        summary.doubt_if_unchecked();
+    }
+    if summary.has_doubts() {
+        app.foresee_upload(ctx, &mut summary).await?;
     }
     // Last, so that it is uploaded only to a Nexus that passed all checks.
     let finding = match summary.has_doubts() {

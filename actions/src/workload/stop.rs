@@ -21,7 +21,7 @@ use kube::api::{DeleteParams, PropagationPolicy};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout_at};
-use understudy_core::note::{DELETED, GRACE, STORAGE_LOST, TOLD_TO_STOP};
+use understudy_core::note::{DELETED, FORCED_PODS, GRACE, STORAGE_LOST, TOLD_TO_STOP};
 use understudy_core::{Domain, Note, Step};
 
 use crate::context::poller::Poller;
@@ -59,7 +59,7 @@ const DEFAULT_GRACE_S: u64 = 30;
 const MAX_DELETES: u32 = 5;
 
 /// The note that pods were deleted by force. It survives a crash, because the fence then needs another proof.
-const FORCED: Note<Forced> = json_note("forced");
+const FORCED: Note<Forced> = json_note(FORCED_PODS);
 
 /// The state when pods were deleted by force.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -345,6 +345,11 @@ impl Stopping<'_> {
             };
             let (left, shown) = match ended {
                 Ok(Ok(None)) => return Ok(Verdict::Confirmed(self.how())),
+                // An operator has accepted that no proof will come, so users need not wait for one.
+                Ok(Ok(Some(left))) if self.ctx.input.may_stay_unfenced && self.is_deleted => {
+                    let left = format!("workload of {}: {}", self.site, left.what);
+                    return Ok(Verdict::Shown(left));
+                }
                 Ok(Ok(Some(left))) if left.is_final => {
                     return Ok(Verdict::Shown(format!("workload of {}: {}", self.site, left.what)));
                 }

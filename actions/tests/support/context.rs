@@ -29,6 +29,7 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         mappings: Vec::new(),
         is_copy_suspect: false,
         has_lost_storage: false,
+        may_stay_unfenced: false,
     }
 }
 

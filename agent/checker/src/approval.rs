@@ -20,6 +20,7 @@ impl Pair {
             }
             Record::Requested { request } => self.requested(context, request),
             Record::Escalated { request, .. } => self.check_open(context, request, "was escalated"),
+            Record::ObstaclesChanged { request, .. } => self.check_open(context, request, "was changed"),
             Record::Answered { request, by, answer, .. } => self.answer(context, request, by, answer),
             Record::Voided { request, .. } => {
                 self.check_open(context, request, "became void")?;

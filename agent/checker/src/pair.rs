@@ -1,6 +1,6 @@
 //! The state of one pair, as derived from the records. The checks are in other files, see `records.rs`.
 
-use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step, VolumeState, Volumes};
+use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Problem, Role, RunId, Step, VolumeState, Volumes};
 
 use crate::invariant::Invariant;
 use crate::observed::Observed;
@@ -21,6 +21,8 @@ pub struct Pair {
     pub lacks_clone: bool,
     /// The run that was abandoned after its promote had begun.
     pub incomplete_run: Option<RunId>,
+    /// An outage was reported, and has not ended.
+    pub has_outage_alert: bool,
     pub observed: Observed,
     pub permission: Permission,
     pub storage: Storage,
@@ -58,6 +60,7 @@ impl Pair {
             at_home: durable.at_home,
             lacks_clone: lacks_clone(&durable.volumes),
             incomplete_run: durable.incomplete_run.clone(),
+            has_outage_alert: durable.alert(Problem::Outage).is_some(),
             observed: Observed { is_partial: true, ..Observed::default() },
             permission: Permission {
                 open_request: durable.request.clone().map(|request| OpenRequest { request, answerable: true }),

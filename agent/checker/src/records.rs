@@ -1,6 +1,6 @@
 //! Passes each record of a pair to its check, and checks deadlines. Start reading at [`Pair::take`].
 
-use understudy_core::{Mode, PageKind, Record, Role};
+use understudy_core::{AlertKind, Mode, PageKind, Record, Role};
 
 use crate::context::Context;
 use crate::invariant::Invariant;
@@ -36,6 +36,7 @@ impl Pair {
             Record::Gates { .. }
             | Record::Requested { .. }
             | Record::Escalated { .. }
+            | Record::ObstaclesChanged { .. }
             | Record::Answered { .. }
             | Record::Voided { .. }
             | Record::Paused { .. }
@@ -132,6 +133,14 @@ impl Pair {
                     "a repair was begun in observe, or in a pause".into()
                 })
             }
+            Record::Alerted { alert, .. } => {
+                self.has_outage_alert |= alert.kind == AlertKind::Outage;
+                Ok(())
+            }
+            Record::AlertResolved { kind, .. } => {
+                self.has_outage_alert &= *kind != AlertKind::Outage;
+                Ok(())
+            }
             Record::SeenAlive { .. } => {
                 self.seen_alive = true;
                 Ok(())
@@ -158,8 +167,6 @@ impl Pair {
             | Record::WritesResumed { .. }
             | Record::RepairEnded { .. }
             | Record::Refused { .. }
-            | Record::Alerted { .. }
-            | Record::AlertResolved { .. }
             | Record::Silenced { .. }
             | Record::SilenceEnded { .. }
             | Record::RouteTtl { .. }

@@ -351,6 +351,7 @@ impl TrackedRun {
     pub fn is_renewal_useless(&self, step: Step, epoch: u64) -> bool {
         let stuck = |step: &Step| self.state(*step) == Some(StepState::Stuck);
         match step {
+            Step::Start | Step::Check => !self.is_preparing(),
             Step::Fence => self.steps.keys().any(stuck),
             Step::Verify => {
                 let of_now = matches!(self.state(step), Some(StepState::Done { epoch: of, .. }) if of == epoch);

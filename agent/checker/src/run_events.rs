@@ -45,8 +45,11 @@ impl Pair {
             Record::Skipped { run, step, by, .. } => self.skip(context, run, *step, by),
             Record::UnfencedAccepted { run, consent, accepted, .. } => self.accept(context, run, consent, *accepted),
             Record::DoubtsAccepted { run, by, doubts, .. } => {
-                let open = &mut self.open_mut(run)?.doubts;
-                let is_known = !by.is_empty() && doubts.iter().all(|doubt| open.remove(&doubt.name));
+                let run = self.open_mut(run)?;
+                // The command that starts a failover may accept a doubt that is only expected.
+                let has_just_started = run.moves_pair() && !run.is_preparing() && !run.was_begun(Step::Recheck);
+                let is_known =
+                    !by.is_empty() && doubts.iter().all(|doubt| run.doubts.remove(&doubt.name) || has_just_started);
                 context.rule(Invariant::S9, is_known, || format!("{by:?} accepted a doubt that no check has named"))
             }
             Record::FenceProven { run, proof, .. } => {
@@ -107,6 +110,9 @@ impl Pair {
             run.proof = None;
         }
         run.mirror_restored &= step != Step::Quiesce;
+        if step == Step::Check {
+            run.doubts.clear();
+        }
         let attempts = if progress.retried { 1 } else { progress.attempts.saturating_add(1) };
         let state = StepState::Running { since: context.at };
         run.steps.insert(step, Progress { state, attempt, attempts, begun: true, retried: false });

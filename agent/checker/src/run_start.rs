@@ -1,8 +1,8 @@
 //! Checks the start of a run: its authority, its possible loss, and rate limits (S1, S2, S8, S11, S12).
 
 use understudy_core::{
-    Authority, Consent, Evidence, Gate, ImagePoint, LossBound, Mode, PairPolicy, Purpose, RequestId, Role, Run, Step,
-    note,
+    Authority, Consent, Evidence, Gate, ImagePoint, LossBound, Mode, PairPolicy, Phase, Purpose, RequestId, Role, Run,
+    Step, Verdict, note,
 };
 
 use crate::approval::check_accepted;
@@ -23,7 +23,8 @@ impl Pair {
         let prepared = self.open_run().is_some_and(|open| open.is_preparing() && !open.stopping && open.id == *id);
         let beside = !prepared && self.open_run().is_some();
         context.rule(Invariant::S11, !beside, || format!("run {id} was started while another one is open"))?;
-        let is_doubted = prepared && self.open_run().is_some_and(|open| !open.doubts.is_empty());
+        let is_doubted =
+            prepared && run.is_done(Step::Check) && self.open_run().is_some_and(|open| !open.doubts.is_empty());
         context
             .rule(Invariant::S9, !is_doubted, || format!("run {id} goes on with a doubt that nobody has accepted"))?;
         let raised = run.epoch > epoch || prepared && run.epoch == epoch;
@@ -56,7 +57,7 @@ impl Pair {
         Ok(())
     }
 
-    /// Checks a preparation. It needs a suspected outage and no authority, at the standby site with no open run (X3).
+    /// Checks a preparation. It needs a suspected or reported outage and no authority, at the standby site with no open run (X3).
     pub fn prepare(&mut self, context: &mut Context<'_>, run: &Run) -> Checked {
         let id = &run.id;
         let epoch = self.epoch;
@@ -65,6 +66,9 @@ impl Pair {
         context.rule(Invariant::S1, run.epoch > epoch, || format!("run {id} does not raise the epoch"))?;
         let suspected =
             self.observed.hold.as_ref().map_or(self.observed.is_partial, |hold| hold.sign_of_life.is_none());
+        let is_partly_down = matches!(self.observed.verdict, Some(Verdict::ServiceDown | Verdict::StorageDown));
+        let only_removes = matches!(run.phase, Phase::RollingBack { .. });
+        let suspected = suspected || is_partly_down || self.has_outage_alert || only_removes;
         context.rule(Invariant::X3, suspected, || format!("run {id} prepares although nothing points to an outage"))?;
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::X3, !observes, || format!("run {id} prepares in observe"))?;

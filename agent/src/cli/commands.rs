@@ -1,14 +1,17 @@
 //! Sends a command to the daemon, which may refuse it.
 
+use std::io::IsTerminal as _;
+
 use serde_json::json;
 use understudy_core::{Accepted, OperatorCommand, PairName, PairView, Phase, Purpose, Role, RunId};
+use understudy_setup::ask::Prompter;
 
 use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::status::named_or_only;
 use super::text::request_page;
 use super::typed::{Pairs, to_command};
-use super::{arguments, client, objection, points, repair, wait};
+use super::{arguments, client, consent, objection, points, repair, wait};
 use crate::http::bodies::CommandBody;
 
 /// Sends the command, prints the answer, and follows the run if that was asked for.
@@ -30,7 +33,7 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
             *name = only.request.as_ref().map(|request| request.id.to_string());
         }
     }
-    let (pairs, command) = to_command(typed).map_err(Failure::usage)?;
+    let (pairs, mut command) = to_command(typed).map_err(Failure::usage)?;
     let pairs = match pairs {
         Pairs::One(pair) => vec![named_or_only(daemon, pair).await?.into()],
         Pairs::Concerned => concerned(daemon, &command).await?,
@@ -39,7 +42,7 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         return Err(Failure::new(Exit::Refused, anyhow::anyhow!("there is no pair for this command")));
     };
     if may_ask && !json {
-        objection::ask(daemon, first).await?;
+        ask_at_terminal(daemon, first, &mut command).await?;
     }
     if waits
         && matches!(command, OperatorCommand::Drill { .. })
@@ -92,6 +95,18 @@ pub async fn send(daemon: &Endpoint, mut typed: arguments::Change, json: bool) -
         _ => {}
     }
     finish(daemon, answers, waits.then_some((first, named_run)), json).await
+}
+
+/// Asks about an objection to the failover, and for the consents that `command` lacks. Nobody is asked if a stream is redirected.
+async fn ask_at_terminal(daemon: &Endpoint, pair: &PairName, command: &mut OperatorCommand) -> Result<(), Failure> {
+    if !(std::io::stdin().is_terminal() && std::io::stdout().is_terminal() && std::io::stderr().is_terminal()) {
+        return Ok(());
+    }
+    let pairs = client::status(daemon).await.map(|status| status.view.pairs).unwrap_or_default();
+    let Some(pair) = pairs.iter().find(|one| one.name == pair.as_str()) else { return Ok(()) };
+    let operator = Prompter::new(false);
+    objection::ask(pair, &operator)?;
+    consent::complete(command, pair, &operator)
 }
 
 /// Follows the run of a pair, if one is awaited, and prints the JSON.

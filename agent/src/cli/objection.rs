@@ -1,28 +1,17 @@
 //! Asks before a failover that the daemon advises against.
 
-use std::io::IsTerminal as _;
-
-use anyhow::anyhow;
-use understudy_core::{Concern, Next, OperatorCommand, PairName, PairView};
-use understudy_setup::ask::Prompter;
+use understudy_core::{Concern, Next, OperatorCommand, PairView};
 use understudy_words::text::print_line;
 
-use super::client::{self, Endpoint};
-use super::outcome::{Exit, Failure};
+use super::consent::{Operator, require};
+use super::outcome::Failure;
 
 /// # Errors
-/// If the operator does not want to go on. Nobody is asked if a stream is redirected.
-pub async fn ask(daemon: &Endpoint, pair: &PairName) -> Result<(), Failure> {
-    if !(std::io::stdin().is_terminal() && std::io::stdout().is_terminal() && std::io::stderr().is_terminal()) {
-        return Ok(());
-    }
-    let pairs = client::status(daemon).await.map(|status| status.view.pairs).unwrap_or_default();
-    let Some(objection) = pairs.iter().find(|one| one.name == pair.as_str()).and_then(objection) else { return Ok(()) };
+/// If the operator does not want to go on.
+pub fn ask(pair: &PairView, operator: &dyn Operator) -> Result<(), Failure> {
+    let Some(objection) = objection(pair) else { return Ok(()) };
     print_line(&objection);
-    match Prompter::new(false).agrees("Fail over anyway?")? {
-        true => Ok(()),
-        false => Err(Failure::new(Exit::Refused, anyhow!("nothing was changed. With --yes this command does not ask"))),
-    }
+    require(operator, "Fail over anyway?")
 }
 
 fn objection(pair: &PairView) -> Option<String> {

@@ -187,12 +187,12 @@ fn add_run(
         page.line(language.see_report(&run.id));
         return;
     }
-    let steps = run.steps.iter().map(|entry| step_row(entry, now, progress.get(&entry.step), language));
+    let steps = run.steps.iter().map(|entry| step_row(run, entry, now, progress.get(&entry.step), language));
     page.table("    ", &steps.collect::<Vec<_>>());
 }
 
-fn step_row(entry: &StepEntry, now: Now, progress: Option<&String>, language: Language) -> Vec<String> {
-    let took = |until: Now| entry.began.map_or(String::new(), |began| language.length(between(began, until)));
+fn step_row(run: &Run, entry: &StepEntry, now: Now, progress: Option<&String>, language: Language) -> Vec<String> {
+    let took = |until: Now| run.step_ms(entry.step, until).map_or(String::new(), |ms| language.length(ms));
     let progress = || progress.cloned().unwrap_or_default();
     let (state, time, detail) = match &entry.status {
         StepStatus::Pending => ("-".to_owned(), String::new(), String::new()),

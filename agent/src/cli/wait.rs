@@ -188,7 +188,7 @@ fn changes(run: &Run, progress: Option<&BTreeMap<Step, String>>, shown: &mut BTr
             StepStatus::Running { attempt, .. } => format!("started, try {attempt}"),
             StepStatus::Waiting { message, .. } => format!("failed and will be tried again: {message}"),
             StepStatus::Done { at, detail } => {
-                let took = entry.began.map_or(0, |began| understudy_words::text::between(began, *at));
+                let took = run.step_ms(entry.step, *at).unwrap_or(0);
                 format!("done in {}: {detail}", duration(took))
             }
             StepStatus::Stuck { message, .. } => format!("STUCK: {message}"),

@@ -575,6 +575,7 @@ mod tests {
             mappings: Vec::new(),
             is_copy_suspect: false,
             has_lost_storage: false,
+            may_stay_unfenced: false,
         };
         StepGate {
             pair: PAIR,

@@ -31,5 +31,4 @@ messages! {
     loses_up_to: "Loses up to", "最多丢失";
     loses_if_down(site): "Loss if {site} is down", "{site} 中断时的丢失量";
     loses_if_cut(loss): "{loss} if it is cut off", "仅链路中断时 {loss}";
-    no_data_moves: "nothing", "无";
 }

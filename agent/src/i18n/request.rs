@@ -46,6 +46,8 @@ messages! {
     way_changed: "Why this way", "为何采用此方式";
     would_fail: "It would fail", "将会失败";
     asked_again: "Asked again", "再次询问";
+    obstacles_changed: "It would fail now", "现在切换将会失败";
+    no_obstacle_left: "No obstacle is left", "障碍已全部消除";
     to_approve(time, command): "To approve, until {time}: `{command}`", "如批准，请在 {time} 之前执行：`{command}`";
     to_deny(command): "Not yet: `{command}`", "暂不批准：`{command}`";
     runbook: "Runbook", "值班手册";

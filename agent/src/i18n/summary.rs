@@ -20,6 +20,8 @@ messages! {
     it_was_abandoned(time, why): "It was abandoned after {time} by {why}", "它在 {time}后被放弃：{why}";
     served_again(site, time): "The outage lasted {time}, until {site} had taken over", "故障持续了 {time}，直到 {site} 完成接管";
     it_achieved(time, what): "It took {time}, and {what}", "用时 {time}，{what}";
+    users_had_no_nexus(time): "Users had no Nexus for {time}", "用户有 {time}无法使用 Nexus";
+    users_could_not_upload(time): "Users could not upload for {time}", "用户有 {time}无法上传";
     it_took(time): "It ended after {time}", "它在 {time}后结束";
 
     only_the_route: "This pair only switches a route, and moves no data", "该配对只切换访问地址，不迁移数据";

@@ -33,6 +33,7 @@ messages! {
     run_failover(site): "Failover to {site}", "故障切换到 {site}";
     run_reroute(site): "Switch of the route to {site}", "将路由切换到 {site}";
     run_drill(site): "Drill at {site}", "在 {site} 演练";
+    run_recovery(site): "Recovery of files at {site}", "在 {site} 找回文件";
     run_inspect(site): "Inspection of older data at {site}", "在 {site} 查看较早的数据";
     run_return(site): "Return to {site}", "切回 {site}";
     run_switchover(site): "Switchover to {site}", "计划切换到 {site}";

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use understudy_actions::describe_fence;
 use understudy_config::{EventName, Pair};
-use understudy_core::{AlertSeverity, Notice, Now, Request, RunFacts, SiteNames};
+use understudy_core::{AlertSeverity, Doubt, LossBound, Notice, Now, Request, RunFacts, SiteNames};
 use understudy_words::approval;
 use understudy_words::sites::from;
 use understudy_words::text::date_time;
@@ -50,6 +50,35 @@ impl Event {
     }
 }
 
+/// Why a request is sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Occasion {
+    New,
+    Unanswered,
+    /// An obstacle has appeared or gone.
+    Changed,
+}
+
+impl Occasion {
+    pub fn of(event: &Event) -> Self {
+        match () {
+            () if event.body["changed"] == true => Self::Changed,
+            () if event.body["escalated"] == true => Self::Unanswered,
+            () => Self::New,
+        }
+    }
+
+    /// What a message says before the question.
+    pub fn lead(self, request: &Request, language: Language) -> Option<&'static str> {
+        match self {
+            Self::New => None,
+            Self::Unanswered => Some(language.asked_again()),
+            Self::Changed if request.obstacles.is_empty() => Some(language.no_obstacle_left()),
+            Self::Changed => Some(language.obstacles_changed()),
+        }
+    }
+}
+
 /// The id of a new message.
 pub fn new_key() -> String {
     format!("evt_{}", uuid::Uuid::now_v7())
@@ -64,7 +93,11 @@ pub fn key_of(identity: &Value) -> String {
 pub fn body_of(notice: &Notice, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> (EventName, Value) {
     match notice {
         Notice::Request { request, escalated } => {
-            (EventName::Request, request_body(request, *escalated, pair, sites, now))
+            let occasion = if *escalated { Occasion::Unanswered } else { Occasion::New };
+            (EventName::Request, request_body(request, occasion, pair, sites, now))
+        }
+        Notice::RequestChanged { request } => {
+            (EventName::Request, request_body(request, Occasion::Changed, pair, sites, now))
         }
         Notice::RequestVoid { request, why } => (EventName::RequestVoid, json!({ "request": request, "message": why })),
         Notice::Page { kind, message } => (EventName::Page, json!({ "kind": kind, "message": message })),
@@ -90,18 +123,21 @@ fn with_facts(mut body: Value, about: &RunFacts) -> Value {
     body
 }
 
-fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> Value {
+fn request_body(request: &Request, occasion: Occasion, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> Value {
     let asked = approval::asked(request.request_kind, sites);
     let approve = request.approve_command();
     let down_for_s = (now.wall_ms - request.down_since_wall_ms()) / 1000;
-    let again = if escalated { "asked again: " } else { "" };
+    let again =
+        occasion.lead(request, Language::English).map_or(String::new(), |lead| format!("{}: ", lead.to_lowercase()));
+    let consents = request.consents();
     let site = from(sites);
     let lines = Language::English.request_lines(request, sites, &date_time);
     let facts: String = lines.iter().map(|line| format!(" {}: {}", line.label, line.text)).collect();
     json!({
         "request": request.id,
         "question": asked,
-        "escalated": escalated,
+        "escalated": occasion == Occasion::Unanswered || occasion == Occasion::Changed && request.escalated,
+        "changed": occasion == Occasion::Changed,
         "verdict": request.evidence.verdict,
         "evidence_sha256": evidence_digest(&request.evidence),
         "evidence": request.evidence,
@@ -111,6 +147,12 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
         // The mirror knows snapshots and their times, not how much was written since.
         "loss_in_bytes": format!("unknown: only {site} knows what was written since the last snapshot"),
         "needs_loss_consent": request.needs_loss_consent,
+        "consents": {
+            "accept_unfenced": consents.unfenced,
+            "accept_loss_ms": consents.loss.map(|loss| loss.as_consent().1),
+            "accept_doubts": Doubt::names(&request.doubts),
+            "needs_reason": consents.loss == Some(LossBound::Infinite),
+        },
         "why_unknown": request.why_unknown,
         "fences": pair.map(|pair| describe_fence(pair, request.kind, site)).unwrap_or_default(),
         "takeover": request.kind,

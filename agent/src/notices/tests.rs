@@ -41,6 +41,8 @@ fn a_question_carries_all_that_whoever_answers_must_know() {
         "loss_bound_at_expiry": "960.0 s",
         "loss_in_bytes": "unknown: only gz knows what was written since the last snapshot",
         "needs_loss_consent": true,
+        "changed": false,
+        "consents": { "accept_unfenced": true, "accept_loss_ms": 960_000, "accept_doubts": [], "needs_reason": false },
         "why_unknown": null,
         "why_this_way": null,
         "doubts": [],

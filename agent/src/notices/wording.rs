@@ -9,7 +9,7 @@ use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Reques
 use understudy_words::people::for_people_in;
 use understudy_words::text::{date_time, one_line};
 
-use super::event::{Event, key_of, new_key};
+use super::event::{Event, Occasion, key_of, new_key};
 use super::filter::Audience;
 use super::shared::Shared;
 use crate::i18n::{Language, alert_cause};
@@ -134,7 +134,7 @@ impl<'a> Wording<'a> {
 
     fn of_event(&self, scope: &str, event: &Event) -> Message {
         let text = match (self.reader, event.request.as_deref()) {
-            (Audience::People, Some((request, sites))) => self.request(request, sites, event.body["escalated"] == true),
+            (Audience::People, Some((request, sites))) => self.request(request, sites, Occasion::of(event)),
             (Audience::People, None) if let Some((about, sites)) = event.run.as_deref() => {
                 let succeeded = event.body["succeeded"].as_bool();
                 // The message of a move says which site is active.
@@ -195,9 +195,9 @@ impl<'a> Wording<'a> {
         }
     }
 
-    fn request(&self, request: &Request, sites: &SiteNames, again: bool) -> String {
+    fn request(&self, request: &Request, sites: &SiteNames, occasion: Occasion) -> String {
         let language = self.language;
-        let again = if again { [language.asked_again(), language.colon()].concat() } else { String::new() };
+        let again = occasion.lead(request, language).map_or(String::new(), |lead| [lead, language.colon()].concat());
         let mut lines = vec![format!("{again}{}", language.question(request, sites))];
         let facts = language.request_lines(request, sites, &date_time);
         lines.extend(facts.into_iter().map(|line| [line.label, language.colon(), &line.text].concat()));

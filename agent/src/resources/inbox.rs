@@ -51,6 +51,13 @@ pub enum Incoming {
         /// The answer.
         reply: oneshot::Sender<bool>,
     },
+    /// Whether an approval request is open.
+    IsAsked {
+        /// The pair.
+        pair: PairId,
+        /// The answer.
+        reply: oneshot::Sender<bool>,
+    },
     /// Which mappings of the images at the other site the core remembers.
     Mappings {
         /// The pair.
@@ -85,6 +92,7 @@ impl Incoming {
             Incoming::Seen { event, cancel } => (!cancel.is_cancelled()).then_some(event),
             Incoming::Note { .. }
             | Incoming::StandsBy { .. }
+            | Incoming::IsAsked { .. }
             | Incoming::Mappings { .. }
             | Incoming::OldSiteWrote { .. }
             | Incoming::HealthQuery { .. }
@@ -166,6 +174,11 @@ impl Inbox {
     /// Whether the other site is the active one, and nothing is being moved or tried; no if the loop has ended.
     pub async fn stands_by(&self, pair: PairId) -> bool {
         self.ask(|reply| Incoming::StandsBy { pair, reply }).await.unwrap_or(false)
+    }
+
+    /// Whether an approval request is open.
+    pub async fn is_asked(&self, pair: PairId) -> bool {
+        self.ask(|reply| Incoming::IsAsked { pair, reply }).await.unwrap_or(false)
     }
 
     /// It grows each time that the old site stops taking writes.

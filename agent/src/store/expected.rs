@@ -1,7 +1,6 @@
 //! How long steps are expected to take, for the page and for reports. No decision rests on it. Start reading at [`left_ms`].
 
 use understudy_core::{Drill, Now, Phase, Run, Step, TypicalTime};
-use understudy_words::text::between;
 
 /// In milliseconds; none = it depends on the amount of data. The start of Nexus is that of the pair's last drill, if there was one.
 pub fn step_ms(step: Step, run: &Run, drill: Option<Drill>) -> Option<u64> {
@@ -23,7 +22,7 @@ pub fn left_ms(run: &Run, drill: Option<Drill>, now: Now) -> Option<u64> {
     run.running().next()?;
     let open = run.steps.iter().filter(|entry| !entry.status.is_over());
     open.map(|entry| {
-        let (whole, spent) = (step_ms(entry.step, run, drill)?, entry.began.map_or(0, |began| between(began, now)));
+        let (whole, spent) = (step_ms(entry.step, run, drill)?, run.step_ms(entry.step, now).unwrap_or(0));
         (spent <= 2 * whole).then(|| whole.saturating_sub(spent))
     })
     .sum()

@@ -39,6 +39,9 @@ pub struct HistoryItem {
     /// Whether the old site did not confirm the fence of this run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unfenced: bool,
+    /// Whether this run is an inspection that copies lost files back to the active site.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub recovers: bool,
 }
 
 /// The `kind` of an outage.
@@ -118,6 +121,7 @@ fn follow_outage(
                     why: Some(alert.cause.clone()),
                     took_ms: None,
                     unfenced: false,
+                    recovers: false,
                 };
                 events.push((event, entry.at));
             }
@@ -146,6 +150,7 @@ fn begun(entry: &Entry) -> Option<HistoryItem> {
     Some(HistoryItem {
         id,
         kind,
+        recovers: matches!(&entry.record, Record::RunStarted { run, .. } if run.copies_files_back()),
         run_kind: if let Record::RunStarted { run, .. } = &entry.record { Some(run.kind) } else { None },
         pair: pair.clone(),
         at_wall_ms,

@@ -9,6 +9,9 @@ use understudy_words::text::between;
 
 use crate::store::journal::Entry;
 
+/// The probes of a site that is lost fail one after the other. A verdict about one part in this time has not named that outage yet.
+const SITE_FAILS_WITHIN_MS: u64 = 60_000;
+
 /// What the records of one pair say of its current outage, and of the last run that has taken over.
 #[derive(Debug, Clone, Default)]
 pub struct OutageSpan {
@@ -22,10 +25,10 @@ struct Current {
     first_sign: Option<Now>,
     /// The first failed reading, as the alert has it.
     alerted: Option<Now>,
+    /// When the outage was known: by a verdict, its alert or a request.
+    known: Option<Now>,
     /// A hold-down has begun. Journals of the first release have no alerts.
     is_suspected: bool,
-    /// The first approval request.
-    asked_ms: Option<i64>,
     route_ttl_s: Option<u64>,
     /// The first hold-down since the last sign of life.
     held_ms: Option<i64>,
@@ -37,9 +40,9 @@ struct Current {
 struct Takeover {
     /// None if the pair was healthy when the run began.
     outage_began: Option<Now>,
+    known: Option<Now>,
     run_began: Now,
     down_since_ms: Option<i64>,
-    asked_ms: Option<i64>,
     /// A prepared run has begun before its approval.
     started_ms: i64,
     route_ttl_s: u64,
@@ -52,7 +55,7 @@ struct Takeover {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OutageTimes {
     pub began_ms: i64,
-    pub asked_ms: Option<i64>,
+    pub known_ms: Option<i64>,
     pub started_ms: Option<i64>,
     /// When every route was switched.
     pub served_ms: Option<i64>,
@@ -72,6 +75,20 @@ impl Current {
         }
     }
 
+    fn follow_knowledge(&mut self, record: &Record, at: Now) {
+        let is_known = match record {
+            Record::Verdict { to, .. } => matches!(to, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown),
+            Record::Alerted { alert, .. } => alert.kind == AlertKind::Outage && self.held_ms.is_none(),
+            Record::Requested { .. } => true,
+            Record::HoldDownBegan { .. } => {
+                self.known = self.known.filter(|known| between(*known, at) > SITE_FAILS_WITHIN_MS);
+                false
+            }
+            _ => false,
+        };
+        self.known = self.known.or(is_known.then_some(at));
+    }
+
     fn down_since_ms(&self, evidence: &Evidence) -> Option<i64> {
         let mut of_quorum = evidence.signals.iter().filter_map(|signal| self.held_after_up_ms.get(&signal.name));
         of_quorum.try_fold(self.held_ms?, |latest, held| Some(latest.max((*held)?)))
@@ -83,6 +100,7 @@ impl OutageSpan {
     pub fn see(&mut self, Entry { record, at, .. }: &Entry) {
         let current = &mut self.current;
         current.follow_hold(record, at.wall_ms);
+        current.follow_knowledge(record, *at);
         let takeover = self.takeover.as_mut().filter(|run| !run.has_ended);
         match (record, takeover) {
             (Record::Verdict { to: Verdict::Up, .. }, _) if current.alerted.is_none() => *current = Current::default(),
@@ -100,7 +118,6 @@ impl OutageSpan {
                 current.is_suspected = true;
                 if let Record::Requested { request } = record {
                     current.route_ttl_s = request.route_ttl_s;
-                    current.asked_ms.get_or_insert(at.wall_ms);
                 }
             }
             (Record::Alerted { alert, .. }, takeover) if alert.kind == AlertKind::Outage => {
@@ -119,7 +136,7 @@ impl OutageSpan {
                     outage_began: current.alerted.or(current.first_sign),
                     run_began: run.started,
                     down_since_ms: current.down_since_ms(&run.evidence),
-                    asked_ms: current.asked_ms,
+                    known: current.known,
                     started_ms: at.wall_ms,
                     route_ttl_s: current.route_ttl_s.unwrap_or(0),
                     unswitched: routes.collect(),
@@ -152,16 +169,26 @@ impl OutageSpan {
     /// Those of the outage that the last run answers, or else of the current one.
     pub fn times(&self) -> Option<OutageTimes> {
         let Some(run) = self.takeover.as_ref().filter(|run| !run.has_ended || run.served.is_some()) else {
-            let (began_ms, asked_ms) = (self.began()?.wall_ms, self.current.asked_ms);
-            return Some(OutageTimes { began_ms, asked_ms, started_ms: None, served_ms: None });
+            let (began_ms, known_ms) = (self.began()?.wall_ms, self.current.known.map(|at| at.wall_ms));
+            return Some(OutageTimes { began_ms, known_ms, started_ms: None, served_ms: None });
         };
         let (began_ms, served_ms) = (run.outage_began?.wall_ms, run.served.map(|at| at.wall_ms));
-        Some(OutageTimes { began_ms, asked_ms: run.asked_ms, started_ms: Some(run.started_ms), served_ms })
+        Some(OutageTimes {
+            began_ms,
+            known_ms: run.known.map(|at| at.wall_ms),
+            started_ms: Some(run.started_ms),
+            served_ms,
+        })
     }
 
     /// When the outage began that the last run answers.
     pub fn answered(&self) -> Option<Now> {
         self.takeover.as_ref()?.outage_began
+    }
+
+    /// When that outage was known.
+    pub fn known_before_run(&self) -> Option<Now> {
+        self.takeover.as_ref()?.known
     }
 
     /// Since when its site had been down without a sign of life. A late probe or a restart begins only the hold-down again.

@@ -230,6 +230,7 @@ fn is_decision(record: &Record) -> bool {
             | Record::PolicyLoaded { .. }
             | Record::Recording { .. }
             | Record::Refused { .. }
+            | Record::ObstaclesChanged { .. }
             | Record::SourceTime { .. }
             | Record::SourceTimeRefused { .. }
             | Record::ImageIdentified { .. }

@@ -6,6 +6,7 @@
 mod account;
 mod content;
 pub mod file;
+mod interruption;
 pub mod lost;
 mod old_site;
 mod results;
@@ -19,6 +20,7 @@ use understudy_core::{Run, RunId};
 use crate::store::journal::{Entry, JournalError, Routine, read_some_from};
 use account::{Account, Search};
 pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages, StepReport};
+pub use interruption::Interruption;
 pub(crate) use results::CLOCK_NOISE_MS;
 pub use results::{FoundLoss, Results, approver};
 

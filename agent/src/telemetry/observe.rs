@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tracing::{Span, info_span};
-use understudy_core::{Now, Record, RunId, RunKind, Step, StepResult};
+use understudy_core::{Now, Record, Run, RunId, Step, StepResult};
 use understudy_words::records::ending_word;
 use understudy_words::sites::Sites;
 
@@ -48,13 +48,14 @@ impl Observer {
         self.trace(at, record);
     }
 
-    /// Names the trace of a run that is no failover. After a restart no record has its kind.
-    pub fn name(&self, run: &RunId, kind: RunKind) {
-        if let Some(open) =
-            self.runs.get(run).filter(|_| !matches!(kind, RunKind::Failover | RunKind::Takeover | RunKind::Reroute))
-        {
-            open.span.record("otel.name", kind.to_string().as_str());
-        }
+    /// Opens the trace of `run`, named by its kind, unless it is open.
+    ///
+    /// A run that was begun before a restart gets a second trace: the first one was sent with the process that died.
+    pub fn open(&mut self, pair: &str, run: &Run) {
+        self.runs.entry(run.id.clone()).or_insert_with(|| OpenRun {
+            span: info_span!(parent: None, "run", otel.name = %run.kind, pair, run = %run.id, ending = tracing::field::Empty),
+            steps: BTreeMap::new(),
+        });
     }
 
     /// The span of a step that is under way: what is done for it belongs in there.
@@ -65,9 +66,9 @@ impl Observer {
 
     fn trace(&mut self, at: Now, record: &Record) {
         match record {
-            Record::RunStarted { pair, run } => {
-                self.open(pair.as_str(), &run.id);
-            }
+            Record::PreparationBegan { pair, run } | Record::RunStarted { pair, run } => self.open(pair.as_str(), run),
+            // The wait for an operator is no time of the step.
+            Record::Retried { run, step, .. } => drop(self.runs.get_mut(run).and_then(|open| open.steps.remove(step))),
             Record::Intent { pair, run, step, attempt, .. } => self.begin(at, pair.as_str(), run, *step, *attempt),
             Record::Outcome { pair, run, step, result, .. } => self.end(at, pair.as_str(), run, *step, result),
             Record::RunEnded { run, ending, .. } => {
@@ -79,16 +80,8 @@ impl Observer {
         }
     }
 
-    /// A run that was begun before a restart gets a second trace: the first one was sent with the process that died.
-    fn open(&mut self, pair: &str, run: &RunId) -> &mut OpenRun {
-        self.runs.entry(run.clone()).or_insert_with(|| OpenRun {
-            span: info_span!(parent: None, "failover", otel.name = tracing::field::Empty, pair, run = %run, ending = tracing::field::Empty),
-            steps: BTreeMap::new(),
-        })
-    }
-
     fn begin(&mut self, at: Now, pair: &str, run: &RunId, step: Step, attempt: u32) {
-        let open = self.open(pair, run);
+        let Some(open) = self.runs.get_mut(run) else { return };
         let span = info_span!(
             parent: &open.span, "step", otel.name = %step, pair, run = %run, step = %step, attempt,
             result = tracing::field::Empty

@@ -40,6 +40,12 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             let asked = approval::asked(request.request_kind, sites);
             format!("approval request {}: {asked} Possible loss: {}", request.id, approval::loss(request.bound, None))
         }
+        Record::ObstaclesChanged { request, obstacles, .. } if obstacles.is_empty() => {
+            format!("the failover of approval request {request} has no known obstacle any more")
+        }
+        Record::ObstaclesChanged { request, obstacles, .. } => {
+            format!("the failover of approval request {request} would fail: {}", obstacles.join("; "))
+        }
         Record::Escalated { request, .. } => {
             format!("approval request {request} is still unanswered and was sent again")
         }

@@ -75,11 +75,7 @@ pub fn rounded_up(ms: u64) -> u64 {
 
 /// The time from `from` to `to`, in milliseconds: by the clock that suspend and clock steps do not change, within one boot.
 pub fn between(from: Now, to: Now) -> u64 {
-    if from.boot_id == to.boot_id {
-        to.boot_ms.saturating_sub(from.boot_ms)
-    } else {
-        u64::try_from(to.wall_ms.saturating_sub(from.wall_ms)).unwrap_or(0)
-    }
+    to.ms_after(from)
 }
 
 /// When a run has ended, if it has.

@@ -254,7 +254,7 @@ pub struct OnClone {
     pub allow_fewer_points: bool,
     /// While the pool of either site has less than this share free, such older points are removed, unless they are pinned.
     pub keep_free_percent: u8,
-    /// Whether Nexus is started on a clone as soon as an outage is suspected, before the approval.
+    /// Whether Nexus is started on a clone before the approval: as soon as the loss of the site is suspected, or a failover is offered.
     pub prepare: bool,
     /// For Nexus Pro: Sonatype has confirmed that a second instance may run for drills and failovers.
     pub licensed: bool,

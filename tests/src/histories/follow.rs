@@ -129,7 +129,7 @@ impl Play<'_> {
             }
             Act::UpgradeNexus { site } => sites.upgrade_operator(side(site)),
             Act::OpenGate { gate: Gate::Witness } => sites.start_witness(),
-            Act::RepairNode => sites.end_hang(),
+            Act::RepairNode => sites.end_hang() || sites.set_node_lost(false).await,
             Act::PromoteImage { .. } => has_lost_state && sites.promote_at_gz().await,
             // The advice names `init --renew` for a user that is gone.
             Act::CheckData | Act::CorrectPassword if sites.lacks_daemon_user() && names_init(pair) => {

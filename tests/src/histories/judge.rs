@@ -4,6 +4,7 @@
 
 mod advice;
 mod alerts;
+mod asked;
 mod loss;
 mod neighbour;
 mod other_work;
@@ -90,6 +91,7 @@ pub struct Judge {
     /// Whether the open run has begun to overwrite the image.
     has_overwritten: bool,
     stop: advice::Stop,
+    asked: asked::Asked,
     /// Whether it has made gz the active site.
     has_switched: bool,
     /// How often the password was changed.
@@ -252,7 +254,7 @@ impl Judge {
 
     pub fn lose_state(&mut self) {
         (self.has_lost_state, self.stop) = (true, advice::Stop::default());
-        self.is_unsettled = false;
+        (self.is_unsettled, self.asked) = (false, asked::Asked::default());
         self.failovers.forget();
     }
 
@@ -261,6 +263,7 @@ impl Judge {
         let checked = self.check_points(record, sites.world());
         let checked = checked.and_then(|()| self.peace.check_record(record));
         let checked = checked.and_then(|()| self.stop.check(record, self.run.as_ref()));
+        let checked = checked.and_then(|()| self.asked.check(record, self.run.as_ref()));
         if let Err(fault) = checked.and_then(|()| other_work::check_stop(record, self.run.as_ref(), sites)) {
             self.broken.get_or_insert(fault);
         }

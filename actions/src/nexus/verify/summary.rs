@@ -64,6 +64,14 @@ impl Summary {
         is_accepted
     }
 
+    /// Adds a doubt if nothing was checked, unless a refused login already says so.
+    pub(crate) fn doubt_if_unchecked(&mut self) {
+        if self.items == 0 && !self.is_locked_out {
+            let text = "no data was checked, because no artifact is known and no canary was found";
+            self.doubt(Doubt::UNCHECKED.into(), text.into());
+        }
+    }
+
     /// Makes a doubt of a check that has failed for good. The causes of the error, which name addresses, are no part of its name.
     pub(super) fn doubt_failure(&mut self, kind: &str, checked: Result<(), StepError>) -> Result<(), StepError> {
         match checked {

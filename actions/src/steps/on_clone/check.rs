@@ -61,6 +61,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if let Some(point) = ctx.noted_by(Step::Clone, SNAPSHOT)?.filter(|_| !ctx.input.kind.is_drill()) {
         keep_older_data(ctx, &app, &point, &mut summary).await?;
     }
+    // What `verify` would doubt is named now, before the approval.
+    if ctx.input.kind.is_takeover() {
+        if ctx.direction().request_to_destination(ctx.input.kind).is_none() {
+            summary.doubt_if_unchecked();
+        }
+        app.foresee_upload(ctx, &mut summary).await?;
+    }
     last_write::confirm_fenced(ctx).await?;
     Ok(summary.into_done(Finding::Nothing))
 }

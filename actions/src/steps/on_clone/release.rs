@@ -5,6 +5,7 @@
 
 use understudy_core::ImageMark;
 
+use super::node_port;
 use crate::clones::{CloneRef, cli, isolation, objects};
 use crate::k8s::object::Object;
 use crate::nexus::last_write;
@@ -33,6 +34,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     workload.publish(ctx, Some(&bundle)).await?;
     let resource = workload.put(ctx, ctx.input.run.as_str(), &workload.resource.object);
     tokio::try_join!(resource, objects::delete(ctx, &policy, &clone))?;
+    node_port::open(ctx, &bundle, &workload.resource).await?;
     // A run that an earlier release began still has its init pod.
     objects::delete(ctx, &Object::core(client, &bundle.namespace, "Pod", &clone.name), &clone).await?;
     Ok(StepDone::with_detail(format!("Nexus on {} takes writes", clone.image()?)))

@@ -80,7 +80,7 @@ async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_read_only:
     let pods = bundle.read_pods(ctx.standby()?).await?;
     let shell = pods.shell().ok_or_else(|| StepError::transient("no pod of Nexus runs"))?;
     let hosts: Vec<&str> = [place, &nexus.public].iter().filter_map(|place| place.url.domain()).collect();
-    let port = place.connect_to.and_then(|to| to.port).or(place.url.port_or_known_default()).unwrap_or_default();
+    let port = port_of_place(place);
     let made_up_host = &format!("{}{NO_HOST}", uuid::Uuid::new_v4().simple());
     let (labels, name) = (shell.pod.labels(), &isolation::name_of_way(clone));
     let path = &format!("{}/{STATUS}", place.url.path().trim_end_matches('/'));
@@ -152,6 +152,11 @@ async fn try_way(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_read_only:
             _ => {}
         }
     }
+}
+
+/// The port that requests to `place` connect to.
+pub(super) fn port_of_place(place: &Place) -> u16 {
+    place.connect_to.and_then(|to| to.port).or(place.url.port_or_known_default()).unwrap_or_default()
 }
 
 /// What publishes Nexus after a failover. An operator makes that only then, so the active site shows what it will be.

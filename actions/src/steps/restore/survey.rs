@@ -94,10 +94,13 @@ pub async fn preview(
     warnings.extend(about_tasks(site).await);
     let room = Needs::of(&[site, &ctx.local()], image, bytes).check().await?.text;
     let (here, there) = (ctx.standby_site(), site.name());
-    let minutes = wall_ms().abs_diff(point.taken_ms).div_ceil(60_000);
+    let age = match wall_ms().abs_diff(point.taken_ms).div_ceil(1000) {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds => format!("{} min", seconds.div_ceil(60)),
+    };
     let steps = [
         format!(
-            "All that has changed in Nexus at {there} in the last {minutes} min is undone: uploads, deletions, users and settings."
+            "All that has changed in Nexus at {there} in the last {age} is undone: uploads, deletions, users and settings."
         ),
         match no_check {
             true => "1. Nothing checks that Nexus starts on that point.".to_owned(),

@@ -35,8 +35,9 @@ pub(super) fn force(situation: &Situation<'_>, reason: &str, consent: LossConsen
         reason: reason.into(),
         accept_unfenced: None,
         accept_loss_ms,
-        accept_doubts: Vec::new(),
+        accept_doubts: Doubt::names(&situation.failover.doubts),
     };
+    let accept = accept + &Doubt::options(&situation.failover.doubts);
     offer(&format!("failover {} --force --reason {reason}{accept}", situation.rules.name), order)
 }
 

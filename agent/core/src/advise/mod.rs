@@ -24,7 +24,8 @@ pub(crate) use self::data::IF_DEMOTED;
 pub(crate) use self::risks::repair_link;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
 use crate::model::{
-    Act, Activity, Left, Next, Offer, OperatorCommand, Question, Routed, Site, Situation, StepFault, Until, Users,
+    Act, Activity, Doubt, Left, Next, Offer, OperatorCommand, Question, Routed, Site, Situation, StepFault, Until,
+    Users,
 };
 
 /// The advice. Its command has not been tried yet.
@@ -49,7 +50,19 @@ pub(crate) fn next(situation: &Situation<'_>) -> Advice {
         (None, None, None, Data::InPlace, Users::Served(concerns)) => risks::first(situation, concerns),
     };
     let advice = after_upgrade(situation, after_fence_obstacle(situation, after_stayed_clone(situation, advice)));
-    repeat::after_cancelled_run(situation, after_trial(situation, advice))
+    repeat::after_cancelled_run(situation, with_doubts(situation, after_trial(situation, advice)))
+}
+
+/// A forced failover has no request that would show the doubts which its command accepts.
+fn with_doubts(situation: &Situation<'_>, advice: Advice) -> Advice {
+    let doubts = &situation.failover.doubts;
+    let is_forced = advice.next.offer().is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }));
+    if !is_forced || doubts.is_empty() {
+        return advice;
+    }
+    let accepted = format!("The command also accepts a doubt: {}", Doubt::describe(doubts));
+    let state = [advice.state.clone(), Doubt::names(doubts).join(", ")].join(", ");
+    Advice { text: format!("{}. {accepted}", advice.text), state, ..advice }
 }
 
 /// A drill or an inspection yields to a failover by itself, unless an operator has started it in this outage.

@@ -27,6 +27,19 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
         }
         Concern::Running { .. } if let Some(advice) = halted_move(situation) => advice,
         Concern::Running { .. } => Advice::wait(Until::RunEnds, "Wait: the run continues by itself"),
+        Concern::ProbesNotUp
+        | Concern::NotReady { .. }
+        | Concern::NoRecoveryPoint
+        | Concern::RecoveryPointsFail
+        | Concern::LossUnknown
+        | Concern::LossOverTarget { .. }
+            if situation.intent.activity == Activity::Restored && situation.data.awaits_point =>
+        {
+            Advice::wait(
+                Until::PointArrives,
+                "Wait: the restore has just ended, and its first recovery point is still to come",
+            )
+        }
         Concern::CleanupStuck { run: id, step } => run(commands::retry(id, *step, &[])),
         Concern::OnClone | Concern::Rerouted => go_back(situation, concern),
         Concern::NotReplicated => return replicate(situation),
@@ -74,6 +87,9 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
             let here = situation.name(Site::Local);
             let text = format!("Upgrade the operator of Nexus at {here}, and confirm that as `preflight` shows");
             Advice::by_hand(Act::UpgradeNexus { site: Site::Local }, text).see(read(situation, "preflight"))
+        }
+        Concern::Degraded { .. } if let Some(advice) = replace_object(situation) => {
+            advice.see(read(situation, "preflight"))
         }
         Concern::Degraded { .. }
         | Concern::NoRecoveryPoint

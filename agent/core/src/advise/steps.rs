@@ -2,13 +2,20 @@
 
 use super::advice::Advice;
 use super::commands::{self, abandon, retry};
-use crate::model::{Act, Activity, Doubt, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until};
+use crate::model::{
+    Act, Activity, CheckFault, Doubt, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until,
+};
 
 pub(super) fn approval(situation: &Situation<'_>, approval: &Offer) -> Advice {
     match &situation.failover.standby_fault {
         Some(why) => {
             let text = format!("Do not approve yet, because {why}. Repair one of the sites first");
             Advice::by_hand(Act::RepairService { site: Site::Remote }, text).see(commands::status(situation))
+        }
+        None if situation.failover.faults.contains(&CheckFault::RouteRefuses) => {
+            let text =
+                "A target of the route would refuse the switch. Repair it first, or the run will stop at that step";
+            Advice::run(approval.clone(), text)
         }
         None => Advice::run(approval.clone(), ""),
     }

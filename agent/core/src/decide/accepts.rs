@@ -4,7 +4,7 @@ use super::approval::loss_limit;
 use super::gates::Initiator;
 use crate::detect::Facts;
 use crate::model::{
-    ANY_LOSS, Answer, Consent, Doubt, LossBound, OperatorCommand, PairPolicy, Refusal, Request, Run, millis,
+    ANY_LOSS, Answer, Consent, Doubt, LossBound, OperatorCommand, PairPolicy, Refusal, Request, millis,
 };
 
 /// The extra risks that an approval accepts.
@@ -42,6 +42,12 @@ impl Accepts {
 
     pub fn consent(&self, by: &str) -> Option<Consent> {
         self.unfenced.clone().map(|reason| Consent { by: by.into(), reason })
+    }
+
+    /// Those of `doubts` that it names.
+    pub fn named(&self, mut doubts: Vec<Doubt>) -> Vec<Doubt> {
+        doubts.retain(|doubt| self.doubts.contains(&doubt.name));
+        doubts
     }
 
     pub fn says_why(&self) -> bool {
@@ -93,10 +99,21 @@ pub(super) fn refuse_loss(pair: &Facts<'_>, request: &Request, accepts: &Accepts
     }))
 }
 
-/// Refuses unless `names` are exactly those of the open doubts of `run`.
-pub(super) fn refuse_other_doubts(run: Option<&Run>, names: &[String]) -> Result<(), Refusal> {
-    let doubts = run.map_or(&[][..], |run| &run.doubts);
-    if let Some(name) = names.iter().find(|name| doubts.iter().all(|doubt| doubt.name != **name)) {
+/// The doubts that an approval or a failover may name: those that are open or expected, and those that the request has shown.
+pub(super) fn acceptable_doubts(pair: &Facts<'_>) -> Vec<Doubt> {
+    let mut doubts = pair.durable.open_run().map(|run| run.doubts.clone()).unwrap_or_default();
+    let shown = pair.durable.request.iter().flat_map(|request| request.doubts.clone());
+    for doubt in pair.expected_doubts().into_iter().chain(shown) {
+        if !doubt.is_among(&doubts) {
+            doubts.push(doubt);
+        }
+    }
+    doubts
+}
+
+/// Refuses unless `names` has each of `doubts`, and nothing but those that are `acceptable`.
+pub(super) fn refuse_other_doubts(doubts: &[Doubt], acceptable: &[Doubt], names: &[String]) -> Result<(), Refusal> {
+    if let Some(name) = names.iter().find(|name| acceptable.iter().all(|doubt| doubt.name != **name)) {
         return Err(Refusal::new(format!("no doubt {name:?} is open: `understudy status` shows the whole command")));
     }
     if doubts.iter().any(|doubt| !names.contains(&doubt.name)) {

@@ -3,7 +3,7 @@
 //! The daemon asks before it executes a command, the advice before it offers one, and the web UI before it shows a button. So they
 //! cannot disagree. Start reading at [`allowed`].
 
-use super::accepts::{Accepts, refuse_loss, refuse_other_doubts};
+use super::accepts::{Accepts, acceptable_doubts, refuse_loss, refuse_other_doubts};
 use super::compare::refuse_repair;
 use super::declare::refuse_declaration;
 use super::evidence::current_evidence;
@@ -14,7 +14,7 @@ use super::recovery_points::{refuse_pin, refuse_pin_now, refuse_use_point};
 use super::restore::{refuse_restore, restore_kind};
 use crate::detect::Facts;
 use crate::model::{
-    ANY_LOSS, ImageName, OperatorCommand, Phase, Purpose, Refusal, Request, RequestId, RequestKind, Run, RunId,
+    ANY_LOSS, Doubt, ImageName, OperatorCommand, Phase, Purpose, Refusal, Request, RequestId, RequestKind, Run, RunId,
     RunKind, Site, Step, StepStatus,
 };
 
@@ -115,7 +115,11 @@ fn refuse_approval(pair: &Facts<'_>, id: &RequestId, accepts: &Accepts) -> Resul
         RequestKind::Unfenced if pair.durable.open_run().is_none() => return Err(Refusal::new("the run is over")),
         RequestKind::Unfenced => refuse_loss(pair, request, accepts)?,
     }
-    refuse_other_doubts(pair.durable.open_run(), &accepts.doubts)
+    refuse_other_doubts(open_doubts(pair), &acceptable_doubts(pair), &accepts.doubts)
+}
+
+fn open_doubts<'p>(pair: &'p Facts<'_>) -> &'p [Doubt] {
+    pair.durable.open_run().map_or(&[], |run| &run.doubts)
 }
 
 fn refuse_failover(pair: &Facts<'_>, force: bool, accepts: &Accepts) -> Result<(), Refusal> {
@@ -123,8 +127,13 @@ fn refuse_failover(pair: &Facts<'_>, force: bool, accepts: &Accepts) -> Result<(
         return Err(Refusal::new("an unknown loss is accepted only with a reason: `--reason WHY`"));
     }
     refuse_if_closed(&read_gates(pair, accepts.initiator(force)))?;
-    refuse_if_run_is_open(pair)?;
-    refuse_other_doubts(pair.durable.open_run(), &accepts.doubts)?;
+    // A script need not know that Nexus was prepared beside a site that is partly up. Its run waits at a doubt that it has not named.
+    let may_be_unaware = force && pair.run_in_the_way().is_none();
+    if !may_be_unaware {
+        refuse_if_run_is_open(pair)?;
+    }
+    let needed = if may_be_unaware && accepts.doubts.is_empty() { &[] } else { pair.prepared_doubts() };
+    refuse_other_doubts(needed, &acceptable_doubts(pair), &accepts.doubts)?;
     if !force && current_evidence(pair).is_none() {
         return Err(Refusal::new("the verdict is not SiteDown"));
     }
@@ -155,7 +164,7 @@ fn refuse_retry(pair: &Facts<'_>, id: &RunId, step: Option<Step>, doubts: &[Stri
         return Err(Refusal::new(format!("{which} stuck in run {id}: nothing to retry")));
     }
     // Without the name of a doubt the step checks again.
-    if doubts.is_empty() { Ok(()) } else { refuse_other_doubts(Some(run), doubts) }
+    if doubts.is_empty() { Ok(()) } else { refuse_other_doubts(&run.doubts, &run.doubts, doubts) }
 }
 
 fn refuse_skip(run: &Run, step: Step) -> Result<(), Refusal> {
@@ -188,7 +197,7 @@ fn refuse_trust(pair: &Facts<'_>, image: &ImageName, reason: &str) -> Result<(),
     if !differs && !pair.durable.interrupted.is_marked(image) {
         return Err(Refusal::new(format!("no copy of {image} was interrupted or differs: there is nothing to clear")));
     }
-    match pair.durable.open_run() {
+    match pair.run_in_the_way() {
         Some(run) if run.is_preparing() && (differs || run.avoids_damage()) => Ok(()),
         Some(run) => Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id))),
         None => Ok(()),

@@ -7,14 +7,17 @@ use super::outage::outage_facts;
 use super::state::DecisionState;
 use crate::detect::{Effects, Facts};
 use crate::model::{
-    CheckFault, Evidence, FenceOutlook, LossBound, Notice, Phase, Record, Request, RequestId, RequestKind, Run,
-    RunKind, Site, bound_after, millis,
+    CheckFault, Doubt, Evidence, FailedCheck, FenceOutlook, LossBound, Notice, Phase, Record, Request, RequestId,
+    RequestKind, Run, RunKind, Site, bound_after, millis,
 };
 use crate::run::RunState;
 use crate::run::fence::needs_consent_to_unfenced;
 
 /// A request that would be open for less than this asks for consent to the loss instead.
 const MIN_TIME_TO_ANSWER: Duration = Duration::from_secs(120);
+
+/// Receivers hear of other obstacles at most this often, so that a standby site that flaps does not flood them.
+const OBSTACLES_TOLD_EVERY: Duration = Duration::from_secs(30);
 
 pub(super) fn submit_request(pair: &mut Effects<'_>, request: Request) {
     // The request informs the operator. A gate that closes afterwards must be reported again (L3).
@@ -39,7 +42,7 @@ pub(super) fn new_request(pair: &Facts<'_>, request_kind: RequestKind, evidence:
         expires_ms: (now + ttl).boot_ms,
         expires_wall_ms: (now + ttl).wall_ms,
         bound,
-        loss_if_down_ms: pair.loss_if_down_ms().filter(|_| request_kind == RequestKind::Failover),
+        loss_if_down_ms: pair.loss_if_down_ms(),
         bound_at_expiry,
         needs_loss_consent: bound_at_expiry.exceeds(loss_limit(pair)),
         escalated: false,
@@ -48,26 +51,53 @@ pub(super) fn new_request(pair: &Facts<'_>, request_kind: RequestKind, evidence:
         bound_on_clone: pair.bound_on_older_clone(),
         ready_since_wall_ms: pair.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
         route_ttl_s: pair.watch.route_ttl_s,
-        obstacles: pair.obstacles(|check| !check.is(&CheckFault::LostByProduction)),
+        obstacles: obstacles(pair),
         unproven: pair.unproven().filter(|_| pair.durable.moving_run().is_none()),
         copy: pair.durable.moving_run().map_or_else(|| pair.copy_status(), |run| run.copy.clone()),
         outage: outage_facts(pair),
         fence: Some(fence_outlook(pair, request_kind, kind)),
         full_volume: pair.why_copy_is_full(data_wall_ms),
-        doubts: pair.prepared_doubts().to_vec(),
+        doubts: pair.known_doubts(),
         why_this_way: pair.why_this_way().filter(|_| request_kind == RequestKind::Failover),
     }
 }
 
-/// The request with the facts that have changed since it was made.
+/// The known problems at which a failover would stop, or for which its approval would be refused.
+fn obstacles(pair: &Facts<'_>) -> Vec<String> {
+    // What an approval can accept as a doubt does not stop the failover.
+    let is_login_doubted = pair.expected_doubts().iter().any(|doubt| doubt.name == Doubt::LOGIN);
+    let is_doubt = |check: &FailedCheck| {
+        check.is(&CheckFault::LostByProduction) || is_login_doubted && check.is(&CheckFault::LoginRefused)
+    };
+    let mut obstacles = pair.obstacles(|check| !is_doubt(check));
+    obstacles.extend(pair.watch.missing.iter().flatten().cloned());
+    obstacles
+}
+
+/// The request as the readings show it now. What an approval is bound to stays: the evidence, the expiry, and the loss that it accepts.
 pub(crate) fn as_of_now(pair: &Facts<'_>, request: Request) -> Request {
     let of_run = pair.durable.moving_run().and_then(|run| run.bound_now(pair.now, pair.durable.clock_error_ms));
+    let bound = of_run.unwrap_or_else(|| pair.bound());
+    let now = new_request(pair, request.request_kind, request.evidence.clone());
+    if !pair.leads() {
+        // A request of the leader is timed by the leader's boot, and rests on the leader's readings.
+        let expires_ms = pair.now.boot_ms_at(request.expires_wall_ms);
+        return Request { expires_ms, bound, ready_since_wall_ms: now.ready_since_wall_ms, ..request };
+    }
+    let Request { id, asked, expires_ms, expires_wall_ms, bound_at_expiry, needs_loss_consent, escalated, .. } =
+        request;
+    let outage = now.outage.or(request.outage);
     Request {
-        // A request of the leader is timed by the leader's boot.
-        expires_ms: if pair.leads() { request.expires_ms } else { pair.now.boot_ms_at(request.expires_wall_ms) },
-        bound: of_run.unwrap_or_else(|| pair.bound()),
-        ready_since_wall_ms: pair.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
-        ..request
+        id,
+        asked,
+        expires_ms,
+        expires_wall_ms,
+        bound,
+        bound_at_expiry,
+        needs_loss_consent,
+        escalated,
+        outage,
+        ..now
     }
 }
 
@@ -91,7 +121,7 @@ pub(super) fn bound_at_expiry(pair: &Facts<'_>) -> LossBound {
     }
 }
 
-fn fence_outlook(pair: &Facts<'_>, request_kind: RequestKind, kind: RunKind) -> FenceOutlook {
+pub(super) fn fence_outlook(pair: &Facts<'_>, request_kind: RequestKind, kind: RunKind) -> FenceOutlook {
     match request_kind {
         RequestKind::Unfenced => FenceOutlook::Failed,
         RequestKind::Failover if kind.only_routes() => FenceOutlook::NotNeeded,
@@ -116,11 +146,16 @@ fn why_outdated(pair: &Facts<'_>, request: &Request) -> String {
             "a probe was late or inconclusive. The outage is being confirmed again, and a new request follows".into()
         }
         None if pair.why_no_promotion().is_some() => "no way to fail over is left".into(),
-        None if request.doubts != pair.prepared_doubts() => {
+        None if has_new_doubt(pair, request) => {
             "the check of Nexus has another result now. A new request follows".into()
         }
         None => "the probes, or the data that a failover would use, have changed. A new request follows".into(),
     }
+}
+
+/// Whether a doubt is known that the request has not named. Its commands and links would not accept that doubt.
+fn has_new_doubt(pair: &Facts<'_>, request: &Request) -> bool {
+    pair.known_doubts().iter().any(|doubt| !doubt.is_among(&request.doubts))
 }
 
 /// The largest loss that needs no further consent: the policy's limit, or the bound accepted for the open run (S8).
@@ -137,7 +172,7 @@ pub(crate) fn void_request(pair: &mut Effects<'_>, why: &str) {
 }
 
 impl DecisionState {
-    /// Voids a request that has expired or whose evidence has changed, and escalates one that is still unanswered.
+    /// Voids a request that has expired or whose evidence has changed, escalates one that is still unanswered, and reports other obstacles.
     pub fn reconcile_request(&mut self, run: &mut RunState, pair: &mut Effects<'_>) {
         let Some(request) = &pair.durable.request else { return };
         let now = pair.now;
@@ -151,7 +186,7 @@ impl DecisionState {
         } else if request.request_kind == RequestKind::Failover
             && (request.kind != pair.run_kind()
                 || !is_evidence_current(pair, &request.evidence)
-                || request.doubts != pair.prepared_doubts()
+                || has_new_doubt(pair, request)
                 || pair.why_no_promotion().is_some())
         {
             let why = why_outdated(pair, request);
@@ -160,6 +195,14 @@ impl DecisionState {
             let request = Request { asked: now, ..as_of_now(pair, request.clone()) };
             pair.journal(Record::Escalated { pair: request.pair.clone(), request: request.id.clone() });
             pair.notify(Notice::Request { request: Box::new(request), escalated: true });
+        } else if self.obstacles_told_ms.is_none_or(|at_ms| now.since(at_ms) >= OBSTACLES_TOLD_EVERY)
+            && obstacles(pair) != request.obstacles
+        {
+            let request = Request { asked: now, ..as_of_now(pair, request.clone()) };
+            self.obstacles_told_ms = Some(now.boot_ms);
+            let obstacles = request.obstacles.clone();
+            pair.journal(Record::ObstaclesChanged { pair: pair.name(), request: request.id.clone(), obstacles });
+            pair.notify(Notice::RequestChanged { request: Box::new(request) });
         }
     }
 

@@ -3,16 +3,13 @@
 //! A leftover clone is removed by the next run that needs its names: see [`CloneState`](crate::model::CloneState). Start
 //! reading at [`yield_to_outage`].
 
+use super::offered::would_failover_be_offered;
 use super::sites::overrule_run;
-use super::situation::read_situation;
-use crate::advise;
-use crate::detect::conclusions::cause::may_have_recovered;
 use crate::detect::conclusions::data::{is_new_volume_unread, volume_deleted};
-use crate::detect::conclusions::users::users_unserved;
 use crate::detect::{Effects, Facts};
 use crate::model::{
-    Activity, Actor, DurablePair, Ending, OperatorCommand, PageKind, Phase, Problem, Record, Role, Run, RunKind, Site,
-    Step, StepStatus, Users, Verdict, VolumeState,
+    Actor, DurablePair, Ending, PageKind, Phase, Problem, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict,
+    VolumeState,
 };
 use crate::run::RunState;
 
@@ -80,21 +77,9 @@ pub(crate) fn yield_to_outage(effects: &mut Effects<'_>, memory: &mut RunState) 
 }
 
 /// Whether `run` only tries or removes a Nexus at this site, and the advice would offer a failover without that run.
-///
-/// If the failover is only the alternative to a repair, it counts once the outage has its alert: a restart of Nexus ends no
-/// inspection.
 fn is_in_way_of_failover(pair: &Facts<'_>, run: &Run) -> bool {
     let is_trial = run.kind.is_isolated() || run.is_preparing() && run.phase != Phase::Forward;
-    let is_alerted = pair.durable.alert(Problem::Outage).is_some();
-    let is_down = matches!(pair.watch.verdict, Verdict::ServiceDown | Verdict::StorageDown);
-    if !is_trial || !is_alerted && !is_down || !users_unserved(pair).holds() || may_have_recovered(pair) {
-        return false;
-    }
-    let mut situation = read_situation(pair, Users::NotServed);
-    (situation.intent.activity, situation.intent.is_stuck) = (Activity::Idle, false);
-    let next = advise::next(&situation).next;
-    let offer = if is_alerted { next.offer() } else { next.command() };
-    offer.is_some_and(|offer| matches!(offer.order, OperatorCommand::Failover { .. }))
+    is_trial && would_failover_be_offered(pair)
 }
 
 /// Whether an operator has started `run` in the open outage, to try a recovery point before a failover or a restore. The advice

@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
-use super::accepts::Accepts;
+use super::accepts::{Accepts, acceptable_doubts};
 use super::allowed::allowed;
 use super::approval::{bound_at_expiry, new_request, void_request};
 use super::compare::repair;
 use super::declare::{cancel_run, declare, is_switching, is_unswitched};
 use super::evidence::current_evidence;
 use super::gates::read_gates;
+use super::missing::with_waits;
 use super::no_copy::may_give_up_only_copy;
+use super::outdated::is_outdated;
 use super::planned::{inspect, plan, start_run, switchover};
+use super::prepare::give_way;
 use super::recovery_points::{pin, pin_now, use_point};
 use super::restore::{restore, restore_kind};
 use super::sites::overrule_run;
@@ -18,7 +21,7 @@ use super::start::{last_run, start};
 use crate::advise::{after_restore, how_to_continue, no_return};
 use crate::detect::{Effects, Facts};
 use crate::model::{
-    Accepted, Actor, Answer, Authority, Command, Consent, Ending, ImageName, OperatorCommand, PageKind, Pause,
+    Accepted, Actor, Answer, Authority, Command, Consent, Doubt, Ending, ImageName, OperatorCommand, PageKind, Pause,
     PlannedSwitchover, Record, RequestId, RequestKind, Role, Routed, Run, RunKind, Site, Step, Ticket, in_words, note,
     signed,
 };
@@ -47,10 +50,15 @@ pub(crate) fn handle_command(
 fn execute(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, command: OperatorCommand) -> Accepted {
     let accepts = Accepts::of(&command);
     let consent = |reason| Consent { by: by.into(), reason };
+    // These are read before a preparation gives way.
+    let doubts = Doubts { known: pair.known_doubts(), accepted: accepts.named(acceptable_doubts(pair)) };
+    if starts_another_run(pair, &command) {
+        give_way(pair, memory, by);
+    }
     match command {
-        OperatorCommand::Approve { .. } => approve(pair, by, &accepts),
+        OperatorCommand::Approve { .. } => approve(pair, by, &accepts, doubts),
         OperatorCommand::Deny { reason, for_ms, .. } => deny(pair, memory, by, reason, for_ms).into(),
-        OperatorCommand::Failover { force, .. } => fail_over(pair, by, force, accepts),
+        OperatorCommand::Failover { force, .. } => fail_over(pair, by, force, accepts, doubts),
         OperatorCommand::Retry { step, accept_doubts, .. } => retry(pair, by, step, !accept_doubts.is_empty()).into(),
         OperatorCommand::Skip { run, step, reason } => {
             pair.journal(Record::Skipped { pair: pair.name(), run, step, by: Actor::operator(by), reason });
@@ -109,6 +117,26 @@ fn execute(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, command: Ope
     }
 }
 
+/// The doubts of a failover when its command comes.
+struct Doubts {
+    known: Vec<Doubt>,
+    /// Those that the command names.
+    accepted: Vec<Doubt>,
+}
+
+/// Whether `command` starts a run that does not continue the prepared one.
+fn starts_another_run(pair: &Facts<'_>, command: &OperatorCommand) -> bool {
+    use OperatorCommand::{Drill, Failover, Inspect, Reprotect, Restore, Return, Stay, Switchover};
+    match command {
+        Failover { .. } => pair.prepared_run().is_none_or(|run| run.kind != pair.run_kind() || is_outdated(pair, run)),
+        Switchover { at_wall_ms, .. } => at_wall_ms.is_none(),
+        _ => matches!(
+            command,
+            Drill { .. } | Inspect { .. } | Reprotect { .. } | Restore { .. } | Return { .. } | Stay { .. }
+        ),
+    }
+}
+
 fn silence(pair: &mut Effects<'_>, by: &str, for_ms: u64, reason: String) -> String {
     let until_wall_ms = Some(pair.now.wall_ms.saturating_add(signed(for_ms)));
     pair.journal(Record::Silenced { pair: pair.name(), silence: Pause { by: by.into(), reason, until_wall_ms } });
@@ -160,7 +188,7 @@ fn record_answer(pair: &mut Effects<'_>, by: &str, request: &RequestId, answer: 
     pair.journal(Record::Answered { pair: pair.name(), request: request.clone(), by: by.into(), answer });
 }
 
-fn approve(pair: &mut Effects<'_>, by: &str, accepts: &Accepts) -> Accepted {
+fn approve(pair: &mut Effects<'_>, by: &str, accepts: &Accepts, doubts: Doubts) -> Accepted {
     let request = pair.durable.request.clone().expect("`allowed` has found the request open");
     let gates = read_gates(pair, accepts.initiator(false));
     let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
@@ -169,7 +197,11 @@ fn approve(pair: &mut Effects<'_>, by: &str, accepts: &Accepts) -> Accepted {
     if request.request_kind == RequestKind::Failover {
         start(pair, Authority::Approved { request: request.id, by: by.into() }, gates, accepted, accepts.consent(by));
         let run = last_run(pair.durable);
-        return Accepted { text: format!("approved: run {run} begins"), run: Some(run) };
+        accept_in_advance(pair, by, doubts.accepted);
+        return Accepted {
+            text: with_waits(pair, format!("approved: run {run} begins"), doubts.known),
+            run: Some(run),
+        };
     }
     let consent = accepts.consent(by).expect("`allowed` has found the consent");
     pair.journal(Record::UnfencedAccepted { pair: pair.name(), run: last_run(pair.durable), consent, accepted });
@@ -184,6 +216,15 @@ fn accept_open_doubts(pair: &mut Effects<'_>, by: &str) {
     pair.journal(Record::DoubtsAccepted { pair: pair.name(), run, by: by.into(), doubts });
 }
 
+/// Journals that `by` accepts those of `doubts` that no check of the new run has named yet.
+fn accept_in_advance(pair: &mut Effects<'_>, by: &str, mut doubts: Vec<Doubt>) {
+    let Some(run) = pair.durable.open_run() else { return };
+    doubts.retain(|doubt| run.accepted_doubts.iter().all(|accepted| accepted.doubt.name != doubt.name));
+    if !doubts.is_empty() {
+        pair.journal(Record::DoubtsAccepted { pair: pair.name(), run: run.id.clone(), by: by.into(), doubts });
+    }
+}
+
 fn trust_copy(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, image: &ImageName, reason: String) -> String {
     // The next preparation may use a newer recovery point.
     if pair.durable.open_run().is_some_and(Run::avoids_damage) {
@@ -195,9 +236,11 @@ fn trust_copy(pair: &mut Effects<'_>, memory: &mut RunState, by: &str, image: &I
     format!("the copy of {image} counts as intact again")
 }
 
-fn fail_over(pair: &mut Effects<'_>, by: &str, force: bool, accepts: Accepts) -> Accepted {
+fn fail_over(pair: &mut Effects<'_>, by: &str, force: bool, accepts: Accepts, doubts: Doubts) -> Accepted {
     let gates = read_gates(pair, accepts.initiator(force));
-    accept_open_doubts(pair, by);
+    if !accepts.doubts.is_empty() {
+        accept_open_doubts(pair, by);
+    }
     void_request(pair, "an operator started a failover");
     let accepted = accepts.bound(bound_at_expiry(pair), pair.rules);
     let consent = accepts.consent(by);
@@ -213,7 +256,8 @@ fn fail_over(pair: &mut Effects<'_>, by: &str, force: bool, accepts: Accepts) ->
     };
     start(pair, authority, gates, accepted, consent);
     let run = last_run(pair.durable);
-    Accepted { text: format!("run {run} begins"), run: Some(run) }
+    accept_in_advance(pair, by, doubts.accepted);
+    Accepted { text: with_waits(pair, format!("run {run} begins"), doubts.known), run: Some(run) }
 }
 
 fn retry(pair: &mut Effects<'_>, by: &str, step: Option<Step>, accepts_doubts: bool) -> String {

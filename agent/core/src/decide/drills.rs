@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::prepare::is_idle;
+use super::idle::is_idle;
 use super::start::begin;
 use crate::detect::{Effects, Facts};
 use crate::model::{

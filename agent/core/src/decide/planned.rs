@@ -12,7 +12,7 @@ use super::start::{begin, last_run};
 use crate::detect::{Effects, Facts};
 use crate::model::{
     Accepted, Actor, Authority, Consent, GateState, KeptSnapshot, PageKind, Phase, PlannedSwitchover, Purpose, Reading,
-    Record, RecoveryPoint, Refusal, Role, Routed, RunKind, Site, Step, Verdict, VolumeState, Writes, millis, note,
+    Record, RecoveryPoint, Refusal, Role, Routed, Run, RunKind, Site, Step, Verdict, VolumeState, Writes, millis, note,
     signed,
 };
 
@@ -121,14 +121,16 @@ pub(super) fn refuse_run(pair: &Facts<'_>, requested: RunKind) -> Result<(), Ref
     {
         return refuse(format!("an inspection is open: `understudy abandon {} --reason done` closes it", run.id));
     }
-    if let Some(run) = pair.durable.open_run() {
-        return refuse(format!("run {} is open: wait until it has ended", run.id));
-    }
+    refuse_beside(pair.run_in_the_way())?;
     let mut gates: Vec<GateState> = vec![pair.mode_gate(false), pair.pause_gate(), pair.lease_gate()];
     if kind.is_switchover() {
         gates.push(pair.readiness_gate(false));
     }
     refuse_if_closed(&gates)
+}
+
+fn refuse_beside(open: Option<&Run>) -> Result<(), Refusal> {
+    open.map_or(Ok(()), |run| Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id))))
 }
 
 /// Refuses a run that the last reading of the sites contradicts. Its steps read the sites again (X9).
@@ -300,8 +302,10 @@ pub(crate) fn begin_planned(pair: &mut Effects<'_>) {
         return;
     }
     let kind = switchover(planned.promote);
-    let allowed =
-        if late { Err(Refusal::new("its time was more than 10 minutes ago")) } else { refuse_run(pair, kind) };
+    let allowed = match late {
+        true => Err(Refusal::new("its time was more than 10 minutes ago")),
+        false => refuse_run(pair, kind).and_then(|()| refuse_beside(pair.durable.open_run())),
+    };
     match allowed {
         // The start of the run also clears the schedule, so a crash cannot lose one of the two.
         Ok(()) => drop(start_run(pair, kind, Consent { by: planned.by, reason: "as planned".into() }, Vec::new())),

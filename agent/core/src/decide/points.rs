@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::prepare::{has_write_permission, may_write};
+use super::idle::{has_write_permission, may_write};
 use crate::detect::conclusions::users::is_read_unusable;
 use crate::detect::{Effects, Facts};
 use crate::model::{

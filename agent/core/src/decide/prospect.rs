@@ -24,6 +24,7 @@ pub(super) fn failover_state(pair: &Facts<'_>) -> FailoverState {
         standby_fault: pair.standby_fault(),
         faults: pair.watch.broken.iter().chain(&pair.watch.risks).filter_map(|check| check.fault.clone()).collect(),
         consent: loss_consent(pair),
+        doubts: pair.known_doubts(),
         failed_point: pair.point_to_try_again(),
     }
 }

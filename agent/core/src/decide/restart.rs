@@ -2,7 +2,7 @@
 //!
 //! Start reading at [`restart_nexus`].
 
-use super::prepare::is_idle;
+use super::idle::is_idle;
 use super::start::begin;
 use super::stopped::is_restart_due;
 use crate::detect::Effects;

@@ -1,6 +1,6 @@
 //! Keeps a write of an overwrite that was given up from landing late (X11). Start reading at [`revoke_writes`].
 
-use super::prepare::has_write_permission;
+use super::idle::has_write_permission;
 use crate::detect::Effects;
 use crate::model::{Command, DurablePair, Run, Step, StepStatus, VolumeState};
 

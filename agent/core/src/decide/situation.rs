@@ -1,9 +1,9 @@
 //! Reads the [`Situation`] of a pair, and tries the command that `advise` offers for it (L5). Start reading at [`checked_advice`].
 
 use super::allowed::allowed;
+use super::idle::may_write;
 use super::no_copy::{held_point, why_no_return};
 use super::outage::was_started_by_restore;
-use super::prepare::is_idle;
 use super::prospect::failover_state;
 use super::stopped::{can_restart, is_restart_due, restore_to_finish, restore_to_healthy, was_restarted};
 use crate::advise::{self, Advice};
@@ -91,10 +91,11 @@ fn stopped_uploads(pair: &Facts<'_>) -> Option<StoppedUploads> {
 
 fn current_activity(pair: &Facts<'_>) -> Activity {
     let is_held_back = pair.durable.pause.is_some() && pair.durable.needs_restart() && pair.watch.hold.is_none();
-    match pair.durable.open_run() {
+    let is_idle = pair.run_in_the_way().is_none() && pair.durable.stray_clone().is_none() && may_write(pair);
+    match pair.run_in_the_way() {
         Some(run) if run.is_moving() => Activity::Moving,
         Some(run) if run.kind.is_restore() => Activity::Restoring,
-        _ if is_restart_due(pair) && is_idle(pair) || was_restarted(pair) || is_held_back => Activity::Restarting,
+        _ if is_restart_due(pair) && is_idle || was_restarted(pair) || is_held_back => Activity::Restarting,
         Some(run) if run.kind.is_isolated() && run.phase == Phase::Forward && !run.was_begun(Step::Discard) => {
             Activity::Trying(run.id.clone())
         }
@@ -159,7 +160,7 @@ fn data_state<'p>(pair: &'p Facts<'_>, sites: Option<&SitesReading>) -> DataStat
         Some(clone) if clone.may_have_served() => Left::ServedClone,
         Some(_) => Left::UnusedClone,
         None if is_abandoned && may_be_clone => Left::ServedClone,
-        None if promoted.is_some() && durable.open_run().is_none() => Left::PromotedImage,
+        None if promoted.is_some() && pair.run_in_the_way().is_none() => Left::PromotedImage,
         None => Left::Nothing,
     };
     let has_users = pair
@@ -194,6 +195,7 @@ fn data_state<'p>(pair: &'p Facts<'_>, sites: Option<&SitesReading>) -> DataStat
             .map(|one| &one.image),
         why_no_return: why_no_return(pair),
         older_nexus: durable.run.as_ref().and_then(Run::older_nexus),
+        awaits_point: pair.awaits_point_after_restore(),
         cancelled: cancelled_run(pair),
     }
 }

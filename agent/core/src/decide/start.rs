@@ -7,8 +7,8 @@ use super::replica::awaits_first_lease;
 use super::state::DecisionState;
 use crate::detect::{Effects, Facts};
 use crate::model::{
-    Authority, Command, Consent, DB_FLUSH_MS, DurablePair, Gate, GateState, LossBound, Mode, PageKind, Phase, Record,
-    RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
+    Authority, Command, Consent, DB_FLUSH_MS, DurablePair, Gate, GateState, LossBound, Mode, OperatorWaits, PageKind,
+    Phase, Record, RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis, note,
 };
 use crate::run::results::report_role;
 
@@ -110,8 +110,11 @@ pub(super) fn start(
     let prepared = pair.durable.open_run().filter(|run| run.is_preparing() && run.kind == begun.kind).cloned();
     let run = match prepared {
         // A prepared run continues now that it is approved.
-        Some(Run { id, epoch, steps, points, bound, notes, accepted_doubts, .. }) => {
-            Run { id, epoch, steps, points, bound, notes, accepted_doubts, accepted, unfenced, ..begun }
+        Some(Run { id, epoch, mut steps, points, bound, notes, doubts, accepted_doubts, operator_waits, .. }) => {
+            // Its check names the doubts again that nobody has accepted, and the run then waits for an operator.
+            let doubted = steps.iter_mut().filter(|entry| entry.step == Step::Check && !doubts.is_empty());
+            doubted.for_each(|entry| *entry = StepEntry::new(Step::Check));
+            Run { id, epoch, steps, points, bound, notes, accepted_doubts, operator_waits, accepted, unfenced, ..begun }
         }
         None => Run { accepted, unfenced, ..begun },
     };
@@ -203,6 +206,7 @@ pub(super) fn new_run(pair: &Facts<'_>, kind: RunKind, authority: Authority) -> 
         doubts: Vec::new(),
         accepted_doubts: Vec::new(),
         removed_clone: None,
+        operator_waits: OperatorWaits::default(),
     }
 }
 

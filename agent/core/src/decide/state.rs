@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::detect::{Changes, ConditionTimer};
-use crate::model::Gate;
+use crate::model::{Gate, RunId};
 
 /// The decision state. A restart resets it.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -19,6 +19,15 @@ pub(crate) struct DecisionState {
     /// When extra readings were started last, in milliseconds of `Now::boot_ms`.
     #[serde(default)]
     pub(super) overlapped_ms: Option<u64>,
+    /// When recent preparations began outside a hold-down, in milliseconds of `Now::boot_ms`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) prepared_ms: Vec<u64>,
+    /// The last preparation that was removed only because nothing needed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unneeded: Option<RunId>,
+    /// When receivers were last told that the obstacles of a request have changed, in milliseconds of `Now::boot_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) obstacles_told_ms: Option<u64>,
 }
 
 impl DecisionState {

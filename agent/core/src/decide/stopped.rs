@@ -63,7 +63,7 @@ pub(super) fn was_restarted(pair: &Facts<'_>) -> bool {
 /// The restore that finishes a partly overwritten image at a site that is up.
 pub(super) fn restore_to_finish(pair: &Facts<'_>) -> Option<Offer> {
     let is_marked = pair.sites().is_some_and(|sites| matches!(sites.remote.volume, VolumeState::Overwritten { .. }));
-    if !is_marked || pair.watch.hold.is_some() || !pair.is_storage_up() || pair.durable.open_run().is_some() {
+    if !is_marked || pair.watch.hold.is_some() || !pair.is_storage_up() || pair.run_in_the_way().is_some() {
         return None;
     }
     let point = match pair.durable.outstanding.remote.restored.as_ref().and_then(|one| one.point.as_ref()) {

@@ -28,10 +28,15 @@ pub(crate) fn apply_preflight(pair: &mut Effects<'_>, mut broken: Vec<FailedChec
         risks.retain(|risk| !has_moved || pair.watch.risks.contains(risk));
         pair.watch_mut().risks = risks;
     }
-    // While the objects of a run may still be in the way, only what production has lost counts.
+    // While the objects of a run may still be in the way, only what production has lost counts. A preparation leaves the route alone, and
+    // has not caused what was broken before it.
     let is_busy = !broken.is_empty() && pair.durable.run.as_ref().is_some_and(busy);
-    broken.retain(|check| !is_busy || check.is(&CheckFault::LostByProduction));
-    if pair.durable.role == Role::AtRemote && !(is_busy && broken.is_empty()) {
+    let is_prepared = pair.durable.run.as_ref().is_some_and(Run::is_preparing);
+    let is_of_its_own = |check: &FailedCheck| {
+        check.is(&CheckFault::RouteRefuses) || pair.watch.broken.iter().any(|earlier| earlier.name == check.name)
+    };
+    broken.retain(|check| !is_busy || check.is(&CheckFault::LostByProduction) || is_prepared && is_of_its_own(check));
+    if pair.durable.role == Role::AtRemote && (!is_busy || is_prepared || !broken.is_empty()) {
         (pair.alert_inputs_mut().preflight_done, pair.watch_mut().broken) = (true, broken);
         pair.alert_inputs_mut().reviewed_ms = 0;
     }

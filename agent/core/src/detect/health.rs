@@ -133,6 +133,7 @@ pub(crate) fn read_health(pair: &mut Effects<'_>, site: Site, started_ms: u64, m
     seen.stays_unwritable = reading.unwritable_store.is_some()
         && seen.newest.as_ref().is_some_and(|(_, last)| last.unwritable_store.is_some());
     seen.stays_read_only = is_read_only && seen.newest.as_ref().is_some_and(|(_, last)| last.is_read_only);
+    seen.was_read_only = reading.is_read_only || seen.was_read_only && reading.identity.is_none();
     seen.has_database_failed =
         reading.database_fails && seen.newest.as_ref().is_some_and(|(_, last)| last.database_fails);
     match reading.sync {

@@ -9,6 +9,7 @@ mod clock;
 pub(crate) mod conclusions;
 mod copy;
 mod current;
+mod doubts;
 mod effects;
 mod facts;
 mod failure_history;

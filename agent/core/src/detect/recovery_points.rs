@@ -18,6 +18,14 @@ impl Facts<'_> {
         self.listed_points().last().is_some_and(is_aged) || self.durable.history.pinned.contains(&point)
     }
 
+    /// Whether a restore has overwritten the image, and no recovery point from after it has arrived.
+    pub fn awaits_point_after_restore(&self) -> bool {
+        self.durable
+            .restored_wall_ms
+            .zip(self.durable.point)
+            .is_some_and(|(restored_ms, point)| point.taken_ms < restored_ms)
+    }
+
     /// Whether a comparison has found `point` equal at both sites, and no later one casts doubt on that.
     pub fn was_found_equal(&self, point: RecoveryPoint) -> bool {
         let known = &self.durable.history;

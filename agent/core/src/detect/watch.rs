@@ -173,6 +173,9 @@ pub(crate) struct SeenHealth {
     /// Whether Nexus at this site was read-only in the last two.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stays_read_only: bool,
+    /// Whether Nexus was read-only when it last answered.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_read_only: bool,
     /// Whether Nexus could not write to a blob store in the last two.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stays_unwritable: bool,

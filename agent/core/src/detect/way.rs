@@ -3,7 +3,7 @@
 //! Start reading at [`Facts::why_no_promotion`].
 
 use super::facts::Facts;
-use crate::model::{Doubt, Phase, RecoveryPoint, RunKind, Site, Step, note};
+use crate::model::{Phase, RecoveryPoint, Run, RunKind, Site, Step, note};
 
 impl Facts<'_> {
     /// Why the promotion is not offered, where it is the only way that is left. Only a forced failover then promotes.
@@ -61,10 +61,9 @@ impl Facts<'_> {
         self.damaged_point().map(|point| format!("{point} was given up: {message}"))
     }
 
-    /// The doubts of the prepared Nexus that nobody has accepted.
-    pub fn prepared_doubts(&self) -> &[Doubt] {
-        let prepared = self.durable.open_run().filter(|run| run.is_preparing() && run.phase == Phase::Forward);
-        prepared.map_or(&[], |run| &run.doubts)
+    /// The open run, if it only prepares a takeover and was not cancelled.
+    pub fn prepared_run(&self) -> Option<&Run> {
+        self.durable.open_run().filter(|run| run.is_preparing() && run.phase == Phase::Forward)
     }
 }
 

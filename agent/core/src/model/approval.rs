@@ -85,7 +85,7 @@ pub struct Request {
     /// How long resolvers may keep the old address after the switch, in seconds, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub route_ttl_s: Option<u64>,
-    /// Known problems at which the failover would stop, such as a standby that does not serve.
+    /// Known problems at which the failover would stop, such as a standby that does not serve; in `status`, now.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
     /// What the daemon could not prove, so that the approver must check it.
@@ -100,7 +100,7 @@ pub struct Request {
     /// Whether the old site can be fenced. Earlier releases did not say.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceOutlook>,
-    /// What the check of the prepared Nexus has doubted. An approval must accept each by its name.
+    /// What the check of the prepared Nexus has doubted, or else what is known to become a doubt. An approval accepts each by its name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub doubts: Vec<Doubt>,
     /// Why the failover does not use a clone of the newest recovery point, although the settings ask for that.

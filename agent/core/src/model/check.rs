@@ -26,6 +26,10 @@ pub enum CheckFault {
     LostByProduction,
     /// The pod of Nexus would not run at this site.
     PodRefused,
+    /// The active Nexus refuses the daemon's login, or a right that it needs.
+    LoginRefused,
+    /// A target of the route cannot be read, or would refuse the switch.
+    RouteRefuses,
     /// The operator at this site may start an older Nexus than the one at the active site.
     OlderOperator,
     /// A Secret or ConfigMap exists at this site with other content, and the daemon may not overwrite it.

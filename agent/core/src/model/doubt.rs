@@ -13,6 +13,18 @@ pub struct Doubt {
 }
 
 impl Doubt {
+    /// The name of the doubt that Nexus refuses the daemon's login, so that its data cannot be checked.
+    pub const LOGIN: &str = "login";
+
+    /// The name of the doubt that Nexus does not take the upload which proves the route.
+    pub const UPLOAD: &str = "upload";
+
+    /// The name of the doubt that a promoted copy has the read-only mode of the other site.
+    pub const READ_ONLY: &str = "read-only";
+
+    /// The name of the doubt that no data was checked.
+    pub const UNCHECKED: &str = "unchecked";
+
     /// The name of the doubt that an overdue task deletes files again.
     pub const TASKS: &str = "tasks";
 
@@ -28,6 +40,11 @@ impl Doubt {
     /// Whether it concerns the site that the service has left, and not the Nexus that was checked.
     pub(crate) fn is_about_old_site(&self) -> bool {
         [Self::LATE_UPLOADS, Self::SECOND_WRITER].contains(&self.name.as_str())
+    }
+
+    /// Whether one of `doubts` has its name.
+    pub(crate) fn is_among(&self, doubts: &[Self]) -> bool {
+        doubts.iter().any(|doubt| doubt.name == self.name)
     }
 
     /// The texts of `doubts`, on one line.

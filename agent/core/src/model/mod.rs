@@ -56,6 +56,7 @@ mod step;
 mod step_input;
 mod time;
 mod verdict;
+mod waits;
 mod witness;
 
 pub use account::*;
@@ -108,4 +109,5 @@ pub use step::*;
 pub use step_input::StepInput;
 pub use time::*;
 pub use verdict::Verdict;
+pub use waits::OperatorWaits;
 pub use witness::*;

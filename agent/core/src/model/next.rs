@@ -237,6 +237,8 @@ pub enum Until {
     RouteFollowed,
     /// The fence of the old site takes effect, or fails.
     Fenced,
+    /// The first recovery point after a restore has arrived.
+    PointArrives,
     /// The other site is up again. Users are served meanwhile.
     SiteUp,
 }

@@ -84,6 +84,8 @@ pub const CHECKED: Note<bool> = Note::text("checked");
 pub const STORAGE_LOST: Note<String> = Note::text("storage-lost");
 /// Of `fence`: that run has read that the resource of Nexus is deleted, although its pod or its volume may stay.
 pub const TOLD_TO_STOP: Note<String> = Note::text("told-to-stop");
+/// The step has deleted pods by force. Only the step reads the value.
+pub const FORCED_PODS: &str = "forced";
 /// Of `carry`: the Nexus that it searches is read-only.
 pub const UNCHANGING: Note<bool> = Note::text("unchanging");
 /// Of `fence`: it demotes the images of this site.

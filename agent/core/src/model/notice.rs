@@ -21,6 +21,11 @@ pub enum Notice {
         /// Whether this is the escalation of an unanswered request.
         escalated: bool,
     },
+    /// An obstacle of an open approval request has appeared or gone.
+    RequestChanged {
+        /// The request as it is now.
+        request: Box<Request>,
+    },
     /// An approval request became void.
     RequestVoid {
         /// The request.

@@ -343,7 +343,7 @@ pub struct DrillSchedule {
 pub struct ClonePolicy {
     /// Shortest time between two recovery points.
     pub every: Duration,
-    /// Whether Nexus is started on a clone as soon as an outage is suspected, before any approval.
+    /// Whether Nexus is started on a clone before any approval, as soon as a failover is near.
     pub prepare: bool,
     /// The time between two automatic drills; none = only an operator starts drills.
     #[serde(default, skip_serializing_if = "Option::is_none")]

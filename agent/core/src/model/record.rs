@@ -169,6 +169,15 @@ pub enum Record {
         /// The request.
         request: RequestId,
     },
+    /// The known problems at which the failover of an open request would stop have changed.
+    ObstaclesChanged {
+        /// The pair.
+        pair: PairName,
+        /// The request.
+        request: RequestId,
+        /// All of them from now on.
+        obstacles: Vec<String>,
+    },
     /// An operator answered, which closes the request.
     Answered {
         /// The pair.
@@ -783,6 +792,7 @@ impl Record {
             | Record::Shadow { pair, .. }
             | Record::Gates { pair, .. }
             | Record::Escalated { pair, .. }
+            | Record::ObstaclesChanged { pair, .. }
             | Record::Answered { pair, .. }
             | Record::Voided { pair, .. }
             | Record::Refused { pair, .. }

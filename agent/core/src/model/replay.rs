@@ -101,6 +101,15 @@ impl DurablePair {
         self.apply_to_pair(record, at);
         self.fold_outstanding(record, &role_before, at);
         self.follow_silence(record, at);
+        self.follow_waits(at);
+    }
+
+    fn follow_waits(&mut self, at: Now) {
+        let is_asked_or_paused = self.request.is_some() || self.pause.is_some();
+        let Some(run) = self.run.as_mut().filter(|run| !run.is_preparing()) else { return };
+        let needs_operator = is_asked_or_paused || run.stuck().next().is_some();
+        let is_waiting = needs_operator && run.phase == Phase::Forward && run.running().next().is_none();
+        run.operator_waits.follow(is_waiting, at);
     }
 
     fn follow_silence(&mut self, record: &Record, at: Now) {
@@ -126,6 +135,11 @@ impl DurablePair {
             Record::Escalated { .. } => {
                 if let Some(request) = &mut self.request {
                     request.escalated = true;
+                }
+            }
+            Record::ObstaclesChanged { obstacles, .. } => {
+                if let Some(request) = &mut self.request {
+                    request.obstacles.clone_from(obstacles);
                 }
             }
             Record::Answered { answer, .. } => {
@@ -500,6 +514,12 @@ impl DurablePair {
                 }
             }
             Record::Retried { step, .. } => {
+                if let Some(StepStatus::Done { at: since, .. } | StepStatus::Stuck { since, .. }) =
+                    run.entry(*step).map(|entry| &entry.status)
+                {
+                    let idle_ms = at.ms_after(*since);
+                    run.operator_waits.repeat(*step, idle_ms);
+                }
                 if let Some(entry) = run.entry_mut(*step) {
                     let attempt = entry.status.attempt() + 1;
                     entry.status =

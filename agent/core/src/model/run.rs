@@ -21,6 +21,7 @@ use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, StepFault};
 use super::step::Step;
 use super::time::Now;
+use super::waits::OperatorWaits;
 
 /// A durable run of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -100,6 +101,9 @@ pub struct Run {
     /// The run whose clone this run has removed. A reading that began before the removal may still show that clone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed_clone: Option<RunId>,
+    /// The time in which it has waited for an operator.
+    #[serde(default, skip_serializing_if = "OperatorWaits::is_empty")]
+    pub operator_waits: OperatorWaits,
 }
 
 /// The default for runs journaled before this field existed. Only the policy limited their skew.
@@ -280,6 +284,22 @@ impl Run {
     /// Whether the run has ended.
     pub fn has_ended(&self) -> bool {
         matches!(self.phase, Phase::Ended { .. })
+    }
+
+    /// For how long it has waited for an answer, a `retry` or the end of a pause until `now`, in milliseconds.
+    pub fn waited_ms(&self, now: Now) -> u64 {
+        self.operator_waits.total_ms(now)
+    }
+
+    /// How long the attempts of `step` have taken until `end`, in milliseconds. None if it has not begun.
+    pub fn step_ms(&self, step: Step, end: Now) -> Option<u64> {
+        let idle_ms = self.operator_waits.idle_ms(step).unwrap_or(0);
+        Some(end.ms_after(self.entry(step)?.began?).saturating_sub(idle_ms))
+    }
+
+    /// Whether `step` was repeated after it was done or stuck.
+    pub(crate) fn was_repeated(&self, step: Step) -> bool {
+        self.operator_waits.idle_ms(step).is_some()
     }
 
     /// Resets the times from an earlier boot or process: waits end, time limits count from now, and rechecks start

@@ -33,6 +33,9 @@ pub struct SitesReading {
     /// The run that has made the claim at the daemon's site, if that leads to a former clone which is not mirrored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stayed: Option<RunId>,
+    /// Whether the pod of Nexus is ready, if the claim at the daemon's site leads to a prepared clone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_prepared_ready: Option<bool>,
 }
 
 impl SitesReading {

@@ -280,6 +280,8 @@ pub(crate) struct DataState<'a> {
     pub why_no_return: Option<String>,
     /// Where the last run has found a Nexus that is older than the data.
     pub older_nexus: Option<Site>,
+    /// Whether no recovery point has arrived since a restore has overwritten the image.
+    pub awaits_point: bool,
     /// The last run, if it was cancelled and has ended.
     pub cancelled: Option<CancelledRun>,
 }
@@ -349,6 +351,8 @@ pub(crate) struct FailoverState {
     pub faults: Vec<CheckFault>,
     /// The loss that a forced failover must accept.
     pub consent: LossConsent,
+    /// The doubts that it would wait for, unless its command accepts them.
+    pub doubts: Vec<Doubt>,
     /// The recovery point whose clone has failed, and is the only way left.
     pub failed_point: Option<RecoveryPoint>,
 }

@@ -66,4 +66,8 @@ pub struct StepInput {
     /// Whether Nexus at the other site fails and has lost its storage, in a forced run. No fence can be confirmed then (L7).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_lost_storage: bool,
+    /// Whether an operator has also accepted that, for a takeover on a clone. The fence then ends as soon as Nexus is told to stop, and
+    /// the standing fence does the rest (X7).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_stay_unfenced: bool,
 }

@@ -24,6 +24,15 @@ impl Now {
         Duration::from_millis(self.boot_ms.saturating_sub(boot_ms))
     }
 
+    /// The time since `earlier`, in milliseconds. Within one boot, a step of the wall clock does not change it.
+    pub fn ms_after(self, earlier: Now) -> u64 {
+        if self.boot_id == earlier.boot_id {
+            self.boot_ms.saturating_sub(earlier.boot_ms)
+        } else {
+            u64::try_from(self.wall_ms.saturating_sub(earlier.wall_ms)).unwrap_or(0)
+        }
+    }
+
     /// The time of this boot at which the wall clock shows `wall_ms`; zero if that was before the boot.
     pub fn boot_ms_at(self, wall_ms: i64) -> u64 {
         self.boot_ms.saturating_add_signed(wall_ms.saturating_sub(self.wall_ms))

@@ -77,6 +77,9 @@ pub(super) fn send(pair: &mut Effects<'_>, step: Step, attempt: u32, resumed: bo
 pub(crate) fn input_for(pair: &Facts<'_>, run: &Run, step: Step, attempt: u32) -> StepInput {
     // The other site's daemon numbers its runs in the same way, and so does one that has lost its state.
     let to: String = run.destination.iter().map(|site| format!("/{site}")).collect();
+    let has_lost_storage =
+        step == Step::Fence && run.authority.is_forced() && !run.has_ended() && cannot_see_release(pair);
+    let is_accepted = run.unfenced.is_some() && pair.rules.plan.standing_fence;
     StepInput {
         run: run.id.clone(),
         kind: run.kind,
@@ -95,10 +98,8 @@ pub(crate) fn input_for(pair: &Facts<'_>, run: &Run, step: Step, attempt: u32) -
         other_storage_up: remote_storage_is_up(pair, &run.authority),
         silent: Vec::new(),
         mappings: pair.durable.clients.known_mappings().cloned().collect(),
-        has_lost_storage: step == Step::Fence
-            && run.authority.is_forced()
-            && !run.has_ended()
-            && cannot_see_release(pair),
+        has_lost_storage,
+        may_stay_unfenced: has_lost_storage && is_accepted && run.kind.is_takeover() && !run.is_past_no_return(),
         is_copy_suspect: pair.differing_images().next().is_some() || pair.is_comparison_repeated(),
         accepted_doubts: run.accepted_doubts.iter().map(|accepted| accepted.doubt.name.clone()).collect(),
     }

@@ -1,7 +1,17 @@
 //! Whether the other site can still write, and what allows a run to continue if that is unknown (S6).
 
+use std::time::Duration;
+
 use crate::detect::Facts;
-use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, Step, StepResult, note};
+use crate::detect::conclusions::storage::{cannot_see_release, nexus_hangs_for};
+use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, Step, StepResult, millis, note};
+
+/// After the first failed probe of Nexus, Ceph shows within this time that a node has lost it. It lists a client for 30 s after it was
+/// last heard, and readings come every 20 s and take up to 10 s.
+const HANG_SHOWS_WITHIN: Duration = Duration::from_secs(60);
+
+/// Once a fence has deleted the pod, a missing client counts only after another 25 s.
+const GAP_SHOWS_WITHIN: Duration = Duration::from_secs(85);
 
 /// The proof that every step after the fence needs.
 pub(super) fn fenced(pair: &Facts<'_>, run: &Run) -> Option<FenceProof> {
@@ -31,6 +41,34 @@ pub(super) fn is_stopped_without_storage(pair: &Facts<'_>, run: &Run) -> bool {
             .any(|(probe, signal)| probe.domain == Domain::Service && !signal.last.is_up())
 }
 
+/// Whether a forced run waits until Ceph shows if the node of Nexus has lost it. Without that evidence, a fence that cannot see the volume
+/// being released would cancel the run (L7).
+pub(crate) fn awaits_evidence(pair: &Facts<'_>, run: &Run) -> bool {
+    let may_come = run.authority.is_forced() && pair.rules.plan.fence_stops && pair.rules.plan.reads_sites;
+    if !may_come || run.is_past_no_return() || !remote_api_is_up(pair) || cannot_see_release(pair) {
+        return false;
+    }
+    match run.step_ms(Step::Fence, pair.now) {
+        None => nexus_hangs_for(pair).is_some_and(|time| time < HANG_SHOWS_WITHIN),
+        Some(ms) => has_fenced_too_early(run) && ms < millis(GAP_SHOWS_WITHIN),
+    }
+}
+
+/// Whether the first fence of a forced run has deleted the pod by force and stayed unconfirmed, before the storage was known to be lost.
+pub(super) fn has_fenced_too_early(run: &Run) -> bool {
+    run.authority.is_forced()
+        && run.is_done(Step::Fence)
+        && run.fence_confirmed().is_none()
+        && !run.was_repeated(Step::Fence)
+        && run.notes.contains_key(&format!("{}/{}", Step::Fence, note::FORCED_PODS))
+        && run.noted(Step::Fence, &note::STORAGE_LOST).is_none_or(|by| by != run.id.as_str())
+}
+
+/// Whether the outcome of the fence of a forced run may still change by itself.
+fn is_undecided(pair: &Facts<'_>, run: &Run) -> bool {
+    run.authority.is_forced() && !run.is_over(Step::Fence) || awaits_evidence(pair, run)
+}
+
 /// The domains that the fence need not wait for. They answer no probe, the run may continue without a confirmation,
 /// and the standing fence follows (X7).
 pub(super) fn not_waited_for(pair: &Facts<'_>, run: &Run) -> Vec<Domain> {
@@ -49,7 +87,8 @@ pub(super) fn not_waited_for(pair: &Facts<'_>, run: &Run) -> Vec<Domain> {
 /// Whether the run waits for an operator to accept an unconfirmed fence.
 pub(crate) fn needs_consent_to_unfenced(pair: &Facts<'_>) -> bool {
     pair.durable.open_run().is_some_and(|run| {
-        run.fence.is_some() && run.phase == Phase::Forward && !run.is_past_no_return() && fenced(pair, run).is_none()
+        let is_unfenced = run.fence.is_some() && fenced(pair, run).is_none() && !is_undecided(pair, run);
+        is_unfenced && run.phase == Phase::Forward && !run.is_past_no_return()
     })
 }
 
@@ -74,6 +113,7 @@ pub(super) fn forbidding_sign_of_life(pair: &Facts<'_>, run: &Run) -> Option<Str
         if let Some(FenceOutcome::Unconfirmed { why }) = &run.fence
             && remote_api_is_up(pair)
             && !is_stopped_without_storage(pair, run)
+            && (run.is_past_no_return() || !is_undecided(pair, run))
         {
             return Some(format!("the API server at {remote} answers but did not confirm the fence: {why}"));
         }

@@ -1,7 +1,7 @@
 //! Advances a run: decides which of its steps may start now.
 
 use super::begin::begin;
-use super::fence::fenced;
+use super::fence::{awaits_evidence, fenced};
 use super::mirror::conflicting_pair;
 use super::recheck::{Rechecked, is_rechecked_freshly, is_verified_freshly, may_try_again};
 use super::renew::renew;
@@ -62,6 +62,7 @@ impl RunState {
             // Everything but the preparation waits until the remote site was checked for this run.
             && (row.part == Part::Prepare || step == Step::Recheck || run.is_over(Step::Recheck))
             && conflicting_pair(pair, step).is_none()
+            && !(step == Step::Fence && awaits_evidence(pair, run))
             && (step != Step::MirrorBack || self.have_calls_settled(pair, run))
             // A point that is being taken could catch the image half overwritten.
             && !(step == Step::ShutDown && pair.watch.points.under_way)

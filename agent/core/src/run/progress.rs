@@ -1,6 +1,6 @@
 //! The progress of a run through its plan: which steps may start, and which must be undone.
 
-use crate::model::note::{COPIED_BACK, INCOMPLETE, MADE_BY, RECOVER};
+use crate::model::note::{COPIED_BACK, DRY_RUN, INCOMPLETE, MADE_BY, RECOVER};
 use crate::model::{DataFault, Notes, Row, Run, RunKind, Step, StepStatus};
 
 impl Run {
@@ -81,6 +81,11 @@ impl Run {
     /// Whether it is an inspection that copies lost files back.
     pub fn is_recovery(&self) -> bool {
         Notes::of(&self.notes).has(Step::Hold, &RECOVER)
+    }
+
+    /// Whether it is such an inspection, and no dry run.
+    pub fn copies_files_back(&self) -> bool {
+        self.is_recovery() && !Notes::of(&self.notes).has(Step::Hold, &DRY_RUN)
     }
 
     /// Whether it is a recovery after which files are still missing.

@@ -2,16 +2,19 @@
 //!
 //! Start reading at [`renew`].
 
-use super::fence::{fenced, is_stopped_without_storage, remote_api_is_up};
+use super::fence::{fenced, has_fenced_too_early, is_stopped_without_storage, remote_api_is_up};
 use super::recheck::{is_rechecked_freshly, is_verified_freshly};
 use super::results::repeat_step;
 use crate::detect::Effects;
+use crate::detect::conclusions::storage::cannot_see_release;
 use crate::model::{DurablePair, FenceOutcome, Now, Phase, Run, Site, Step, StepEntry, StepStatus};
 
 /// Called after every event.
 pub(super) fn renew(pair: &mut Effects<'_>) {
+    renew_prepared_nexus(pair);
     renew_verify(pair);
     renew_fence(pair);
+    renew_early_fence(pair);
     renew_unconfirmed_fence(pair);
     renew_quiesce(pair);
     renew_recheck(pair);
@@ -19,6 +22,27 @@ pub(super) fn renew(pair: &mut Effects<'_>) {
 
 fn forward_run(durable: &DurablePair) -> Option<&Run> {
     durable.open_run().filter(|run| run.phase == Phase::Forward)
+}
+
+/// Waits for a prepared Nexus again, and checks it again, if a later reading finds its pod not ready. The request then no longer calls it
+/// ready, and an approval waits for it.
+fn renew_prepared_nexus(pair: &mut Effects<'_>) {
+    let Some(ready) = pair.prepared_run().and_then(Run::ready_at) else { return };
+    let Some((read_ms, sites)) = &pair.watch.sites.newest else { return };
+    let is_later = ready.boot_id != pair.now.boot_id || *read_ms > ready.boot_ms;
+    if is_later && sites.is_prepared_ready == Some(false) {
+        for step in [Step::Check, Step::Start] {
+            repeat_step(pair, step, "the prepared Nexus is not ready any more");
+        }
+    }
+}
+
+/// Repeats the fence of a forced run once Ceph shows that no volume can be released there (L7).
+fn renew_early_fence(pair: &mut Effects<'_>) {
+    let is_due = |run: &Run| has_fenced_too_early(run) && !run.is_past_no_return() && run.stuck().next().is_none();
+    if forward_run(pair.durable).is_some_and(is_due) && remote_api_is_up(pair) && cannot_see_release(pair) {
+        repeat_step(pair, Step::Fence, "Nexus is now known to have lost its storage");
+    }
 }
 
 /// Repeats a `verify` that is too old for the route, once nothing else blocks the route. It is not repeated while

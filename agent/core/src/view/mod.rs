@@ -338,7 +338,11 @@ impl PairView {
             point: durable.point.filter(|_| rules.plan.clone.is_some()),
             history: HistoryView::of(pair),
             point_problem: watch.points.problem.clone(),
-            points_every_ms: watch.points.every_ms(),
+            // A point that an operator has asked for comes out of turn.
+            points_every_ms: watch
+                .points
+                .every_ms()
+                .map(|ms| ms.max(rules.plan.clone.as_ref().map_or(0, |clone| millis(clone.every)))),
             drill: durable.drill,
             drill_status: drill_status(pair),
             planned: durable.planned.clone(),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::assess::{Observed, assess};
 use crate::advise::Advice;
+use crate::decide::approval::as_of_now;
 use crate::decide::outage::outage_facts;
 use crate::decide::situation::{checked_advice, read_situation};
 use crate::decide::standing_fence::writer_at_old_site;
@@ -20,7 +21,8 @@ pub(super) fn describe(pair: &Facts<'_>) -> Protection {
     let Protection { state, reasons, .. } = assess(pair, Observed::live(pair));
     let is_down = reasons.contains(&Concern::Outage);
     let is_suspected = pair.watch.hold.is_some() && reasons.contains(&Concern::ProbesNotUp);
-    let outage = (is_down || is_suspected).then(|| outage_facts(pair)).flatten();
+    // A watched service is called down only after its hold-down.
+    let outage = (is_down || is_suspected && !pair.is_only_watched()).then(|| outage_facts(pair)).flatten();
     let concerns = deciding(&reasons);
     let situation = Situation {
         second_writer: second_writer(pair, &reasons),
@@ -85,7 +87,7 @@ fn second_writer(pair: &Facts<'_>, reasons: &[Concern]) -> Option<SecondWriter> 
 fn question(pair: &Facts<'_>, reason: &Concern) -> Option<Question> {
     match reason {
         Concern::ApprovalPending { .. } => {
-            let request = pair.durable.request.as_ref()?;
+            let request = as_of_now(pair, pair.durable.request.clone()?);
             Some(Question::Approval(Offer { command: request.approve_command(), order: request.approval() }))
         }
         Concern::StepStuck { step, .. } => Some(Question::Stuck(stuck_step(pair, pair.durable.open_run()?, *step))),

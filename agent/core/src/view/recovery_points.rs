@@ -60,6 +60,13 @@ impl HistoryView {
     pub(super) fn of(pair: &Facts<'_>) -> Option<Self> {
         let known = &pair.durable.history;
         let watch = &pair.watch.history;
+        // The pins are read with each recovery point, so that of a restore is not read before the next one.
+        let of_last_run = |pin: &&Pin| pair.durable.run.as_ref().is_some_and(|run| pin.by == run.id.as_str());
+        let is_restoring = pair.durable.open_run().is_some_and(|run| run.kind.is_restore());
+        let unread =
+            pair.durable.pins.iter().find(of_last_run).filter(|_| is_restoring || pair.awaits_point_after_restore());
+        let is_pinned =
+            |point: &RecoveryPoint| known.pinned.contains(point) || unread.is_some_and(|pin| pin.point == *point);
         let view = |point: &RecoveryPoint| PointView {
             point: *point,
             compared: match () {
@@ -68,7 +75,7 @@ impl HistoryView {
                 () => PointComparison::NotCompared,
             },
             drilled: known.drilled.contains(point),
-            pinned: known.pinned.contains(point),
+            pinned: is_pinned(point),
             held_only: pair.held_only().contains(point),
             changed_bytes: watch
                 .measured
@@ -78,7 +85,7 @@ impl HistoryView {
         };
         let points: Vec<PointView> = pair.listed_points().iter().map(view).collect();
         let pools = watch.reading.iter().flat_map(|reading| &reading.pools).copied().collect();
-        let pins = pair.durable.pins.iter().filter(|pin| known.pinned.contains(&pin.point)).cloned().collect();
+        let pins = pair.durable.pins.iter().filter(|pin| is_pinned(&pin.point)).cloned().collect();
         let whole = watch.measured.iter().rfind(|one| one.from == one.to).filter(|_| pair.held_apart().is_some());
         let held_bytes = whole.and_then(|one| one.bytes);
         (!points.is_empty()).then(|| Self { points, chosen: pair.chosen_point(), pins, pools, held_bytes })

@@ -3,6 +3,7 @@
 mod account;
 mod alerting;
 mod approval;
+mod asked_once;
 mod by_hand;
 mod causes;
 mod clocks;

@@ -135,7 +135,7 @@ fn a_preparation_outlasts_a_denial_for_as_long_as_the_outage() {
 fn a_preparation_outlasts_a_broken_hold_down_by_one_hold_down() {
     let mut world = prepared();
 
-    world.sees.api = Reading::Up;
+    world.sees = Sees { api: DOWN, ..ALIVE };
     world.run(8);
     assert_eq!((world.view().hold, world.run_state().phase), (None, Phase::Forward));
 

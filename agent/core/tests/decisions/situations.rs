@@ -407,6 +407,7 @@ impl Sites {
             is_route_unanimous: self.routed().site().is_some(),
             targets: self.route.into_iter().enumerate().map(target).collect(),
             clients: None,
+            is_prepared_ready: None,
             stayed: matches!(self.here, Here::Stayed(_)).then(|| "nexus-99".into()),
         };
         let writers = Writers { remote: sites.remote.nexus, local: sites.local.nexus, route: sites.route };

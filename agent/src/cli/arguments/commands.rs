@@ -11,8 +11,11 @@ pub enum Change {
     ///
     /// The approval request shows the possible data loss and how the active site will be fenced. An approval starts one failover. It
     /// becomes invalid when the situation changes.
+    ///
+    /// On a terminal, the command asks for each consent that the failover needs and the options do not give. A script must give them
+    /// all, or the run waits for a second command: `understudy status` prints the complete one.
     #[command(
-        after_help = "Examples:\n  understudy approve nexus-ddrs-req3\n  understudy approve nexus-ddrs-req3 --accept-loss 20m\n  understudy approve nexus-ddrs-req3 --accept-loss unknown --reason \"gz is lost for days\"\n  understudy approve nexus-ddrs-req3 --accept-unfenced \"power of rack 4 is off, seen by Kim\" --wait"
+        after_help = "Examples:\n  understudy approve --wait\n  understudy approve nexus-ddrs-req3 --accept-loss 20m\n  understudy approve nexus-ddrs-req3 --accept-loss unknown --reason \"gz is lost for days\"\n  understudy approve nexus-ddrs-req3 --accept-unfenced \"power of rack 4 is off, seen by Kim\" --wait"
     )]
     Approve {
         /// The approval request, as shown by `status` and in the notification [default: the only open one].
@@ -379,7 +382,7 @@ pub struct Accept {
     /// Accept a doubt of the check of Nexus. The request names each.
     #[arg(long, value_name = "NAME")]
     pub accept_doubt: Vec<String>,
-    /// Do not ask if the daemon advises against it. Without a terminal it never asks.
+    /// Do not ask for missing consents, or if the daemon advises against it. This accepts nothing. Without a terminal it never asks.
     #[arg(long)]
     pub yes: bool,
 }

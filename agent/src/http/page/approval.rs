@@ -55,7 +55,6 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
     let since_ms = request.outage.as_ref().map(|outage| outage.since_wall_ms);
     let since_ms = since_ms.or((request.request_kind == RequestKind::Failover).then(|| request.down_since_wall_ms()));
     let loss = match request.bound {
-        _ if request.kind.only_routes() => language.no_data_moves().into(),
         LossBound::AtMost(ms) => language.rounded(ms),
         LossBound::Infinite => language.unknown().into(),
     };
@@ -69,7 +68,8 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
             h2 { (one_line(&language.question(request, &pair.sites))) }
             dl.large {
                 @if let Some(ms) = since_ms { div.bad { dt { (language.down_for()) } dd { (language.rounded(now.wall_ms.abs_diff(ms))) } } }
-                div class=(if request.needs_loss_consent { "bad" } else { "warn" }) {
+                // A switch compares no data, so it can promise nothing about a loss.
+                @if !request.kind.only_routes() { div class=(if request.needs_loss_consent { "bad" } else { "warn" }) {
                     @if let Some(ms) = request.loss_if_down_ms {
                         dt { (one_line(&language.loses_if_down(old_and_new_site(pair, language).0))) }
                         dd { "≤ " (language.rounded(ms)) }
@@ -77,7 +77,7 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
                     } @else {
                         dt { (language.loses_up_to()) } dd { (loss) }
                     }
-                }
+                } }
             }
             // What speaks against an approval is read before its button.
             (list(true))

@@ -36,6 +36,7 @@ fn row(pair: &PairView, event: &HistoryItem, reader: &Reader) -> Markup {
     let (from, to) = old_and_new_site(pair, language);
     let is_run = event.run_kind.is_some();
     let what = match event.run_kind {
+        Some(_) if event.recovers => language.run_recovery(from),
         Some(kind) => language.run_kind(kind, from, to),
         None if event.kind == OUTAGE => language.outage().into(),
         None => language.approval_request().into(),

@@ -213,12 +213,13 @@ fn ending(run: &RunSummary, language: Language) -> Markup {
 
 fn moves(pair: &PairPeriod, language: Language) -> Markup {
     let (from, to) = language.old_and_new_site(&pair.sites);
-    let rows = pair.runs.iter().filter(|run| !run.kind.is_isolated()).map(|run| {
+    let rows = pair.runs.iter().filter(|run| !run.kind.is_isolated() || run.recovers).map(|run| {
+        let title = if run.recovers { language.run_recovery(from) } else { language.run_kind(run.kind, from, to) };
         html! {
             tr {
                 (when(run.at_wall_ms))
                 td {
-                    div.line { strong { (one_line(&language.run_kind(run.kind, from, to))) } (ending(run, language)) }
+                    div.line { strong { (one_line(&title)) } (ending(run, language)) }
                     div.soft {
                         (run.run) (language.semicolon()) (one_line(&language.authority_words(&run.authority)))
                         @if let Some(ms) = run.took_ms { (language.semicolon()) (language.run_took(language.length(ms))) }

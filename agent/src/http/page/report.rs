@@ -161,7 +161,7 @@ fn facts(report: &Report, language: Language) -> Markup {
 }
 
 fn steps(report: &Report, language: Language) -> Markup {
-    let whole = report.stages.run_ms.max(1);
+    let whole = report.course.took_ms.max(1);
     html! {
         div.card {
             h2 { (language.steps()) }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use understudy_core::{FenceOutcome, Now, PairView, Run, RunKind, Step, StepEntry, StepStatus};
-use understudy_words::text::{between, date_time, one_line};
+use understudy_words::text::{date_time, one_line};
 
 use super::actions::{Action, buttons};
 use super::frame::Reader;
@@ -51,7 +51,7 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
 }
 
 fn step(run: &Run, entry: &StepEntry, now: Now, progress: Option<&String>, language: Language) -> Markup {
-    let took = |until: Now| entry.began.map_or(String::new(), |began| language.length(between(began, until)));
+    let took = |until: Now| run.step_ms(entry.step, until).map_or(String::new(), |ms| language.length(ms));
     let is_unconfirmed = entry.step == Step::Fence && matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. }));
     let (class, state, time, detail) = match &entry.status {
         StepStatus::Pending => ("pending", language.step_pending().to_owned(), String::new(), String::new()),

@@ -111,16 +111,21 @@ fn active(pair: &PairView, language: Language) -> (&'static str, Tone, Vec<Part>
 
 fn standby(pair: &PairView, language: Language) -> (&'static str, Tone, Vec<Part>) {
     let blocks = |reason: &Concern| matches!(reason, Concern::NotReady { .. } | Concern::StandbyDown);
+    let has_obstacle = pair.request.as_ref().is_some_and(|request| !request.obstacles.is_empty());
     let (role, tone) = match () {
         () if matches!(pair.role, Role::Moving { .. }) => (language.moving(), Tone::Busy),
-        () if pair.protection.reasons.iter().any(blocks) || lacks_copy(pair) => {
+        () if pair.protection.reasons.iter().any(blocks) || has_obstacle || lacks_copy(pair) => {
             (language.standby_not_ready(), Tone::Warn)
         }
         () => (language.standby(), Tone::Idle),
     };
     if !pair.purpose.is_failover() {
-        let (state, of) =
-            if has(pair, &Concern::StandbyDown) { (language.down(), Tone::Bad) } else { (language.idle(), Tone::Idle) };
+        let fails = pair.signals.iter().any(|signal| signal.site == Some(Site::Local) && signal.state.is_down());
+        let (state, of) = if fails || has(pair, &Concern::StandbyDown) {
+            (language.down(), Tone::Bad)
+        } else {
+            (language.idle(), Tone::Idle)
+        };
         return (role, tone, vec![(language.service(), state, of)]);
     }
     let (nexus, of_nexus) = match open_run(pair) {

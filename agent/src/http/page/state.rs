@@ -68,6 +68,7 @@ pub fn run_title(pair: &PairView, run: &Run, language: Language) -> String {
     match run.is_preparing() && !run.has_ended() {
         true if run.ready_at().is_some() => language.run_prepared(to),
         true => language.run_prepares(to),
+        false if run.copies_files_back() => language.run_recovery(from),
         false => language.run_kind(run.kind, from, to),
     }
 }

@@ -69,9 +69,9 @@ pub fn outage(pair: &PairView, recent: &Recent, now: Now, language: Language) ->
         Some(outage) => {
             let read = recent.outage.filter(|times| times.served_ms.is_none());
             let run = pair.run.as_ref().filter(|run| !run.has_ended() && run.is_moving());
-            let asked_ms = read.and_then(|times| times.asked_ms).or(pair.request.as_ref().map(|one| one.asked.wall_ms));
+            let known_ms = read.and_then(|times| times.known_ms).or(pair.request.as_ref().map(|one| one.asked.wall_ms));
             let started_ms = run.map(|run| run.started.wall_ms);
-            OutageTimes { began_ms: outage.since_wall_ms, asked_ms, started_ms, served_ms: None }
+            OutageTimes { began_ms: outage.since_wall_ms, known_ms, started_ms, served_ms: None }
         }
         None => {
             // The journal is read only now and then.
@@ -82,11 +82,15 @@ pub fn outage(pair: &PairView, recent: &Recent, now: Now, language: Language) ->
         }
     };
     let end_ms = times.served_ms.unwrap_or(now.wall_ms);
-    let decided_ms = times.asked_ms.or(times.started_ms);
+    let decided_ms = times.known_ms.or(times.started_ms);
+    // A wait of the run for an operator is time for a decision.
+    let run = pair.run.as_ref().filter(|run| run.kind.takes_over() && times.started_ms.is_some());
+    let in_run_ms = times.started_ms.map_or(0, |ms| end_ms.abs_diff(ms));
+    let waited_ms = run.map_or(0, |run| run.waited_ms(now)).min(in_run_ms);
     let stages = [
         Some(decided_ms.unwrap_or(end_ms).abs_diff(times.began_ms)),
-        decided_ms.map(|ms| times.started_ms.unwrap_or(end_ms).abs_diff(ms)),
-        times.started_ms.map(|ms| end_ms.abs_diff(ms)),
+        decided_ms.map(|ms| times.started_ms.unwrap_or(end_ms).abs_diff(ms) + waited_ms),
+        times.started_ms.map(|_| in_run_ms - waited_ms),
     ];
     Some(html! {
         div.card {

@@ -114,6 +114,9 @@ pub struct RunSummary {
     pub ending: Option<Ending>,
     /// Whether the old site did not confirm its fence.
     pub unfenced: bool,
+    /// Whether it is an inspection that copies lost files back to the active site.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub recovers: bool,
     /// From its start until Nexus was ready on a clone.
     pub ready_after_ms: Option<u64>,
     /// Targets and results of a failover or a drill.

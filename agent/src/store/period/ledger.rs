@@ -291,6 +291,7 @@ impl Ledger {
                 Phase::Forward | Phase::RollingBack { .. } => None,
             },
             unfenced: matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })),
+            recovers: run.copies_files_back(),
             ready_after_ms: run.ready_after_ms(),
             targets: Results::of(
                 run,

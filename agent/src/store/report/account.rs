@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 
 use understudy_core::{
     Authority, CopyStatus, Drill, DurablePair, Ending, Evidence, LossBound, Mode, Now, PairName, PairPolicy, Phase,
-    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict, legacy,
+    Record, RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, legacy,
 };
 use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
 
 use super::content::{Answered, Course, Loss, Moment, Outcome, Report, Stages, StepReport};
+use super::interruption::Interruption;
 use super::lost::LostArtifacts;
 use super::old_site::OldSiteAccount;
 use super::results::{Results, approver, loss_until, loss_until_takeover};
@@ -120,8 +121,6 @@ pub struct Account {
     /// Number and time of the last record.
     last: Option<(u64, Now)>,
     outage: OutageSpan,
-    /// The verdict that led to the run.
-    verdict: Option<Now>,
     /// The last drill before the run.
     drill: Option<Drill>,
     /// What the last approval request before the run rested on.
@@ -154,7 +153,6 @@ impl Account {
             began: None,
             last: None,
             outage: OutageSpan::default(),
-            verdict: None,
             drill: None,
             evidence: None,
             decided: None,
@@ -203,10 +201,6 @@ impl Account {
             self.clock_error_ms = self.clock_error_ms.max(self.pair.clock_error_ms);
         }
         match &entry.record {
-            // A verdict that changed while the run was under way did not lead to it.
-            Record::Verdict { to: Verdict::SiteDown, .. } if self.run().is_none_or(Run::is_preparing) => {
-                self.verdict.get_or_insert(entry.at);
-            }
             Record::Requested { request } if self.run().is_none_or(Run::is_preparing) => {
                 self.evidence = Some(request.evidence.clone());
             }
@@ -259,6 +253,7 @@ impl Account {
                     .filter(|_| !state.plan().planned && state.is_moving())
                     .map(|at| at.wall_ms),
                 decided_wall_ms,
+                took_ms: between(state.started, self.end_of(state)),
                 moves_data: self
                     .range
                     .rules
@@ -291,6 +286,7 @@ impl Account {
             started_wall_ms: state.started.wall_ms,
             ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
             stages: self.stages(state),
+            interruption: Interruption::of(state),
             steps: state.steps.iter().map(|entry| self.step(entry, state)).collect(),
             copy: state.copy.clone().map(|copy| {
                 // The step `clone` may have found a newer point.
@@ -331,8 +327,13 @@ impl Account {
         }
     }
 
+    /// When `run` has ended, or else the time of the last record.
+    fn end_of(&self, run: &Run) -> Now {
+        ended_at(run).or(self.last.map(|(_, at)| at)).unwrap_or(run.started)
+    }
+
     fn stages(&self, run: &Run) -> Stages {
-        let end = ended_at(run).or(self.last.map(|(_, at)| at)).unwrap_or(run.started);
+        let end = self.end_of(run);
         let first = self
             .outage
             .answered()
@@ -340,10 +341,12 @@ impl Account {
             .filter(|_| !run.plan().planned)
             .or(self.began)
             .unwrap_or(run.started);
+        let known = self.outage.known_before_run().filter(|_| !run.plan().planned);
+        let waited_ms = known.map_or(0, |_| run.waited_ms(end));
         Stages {
-            detection_ms: self.verdict.map(|at| between(first, at)),
-            decision_ms: self.verdict.map(|at| between(at, run.started)),
-            run_ms: between(run.started, end),
+            detection_ms: known.map(|at| between(first, at)),
+            decision_ms: known.map(|at| between(at, run.started) + waited_ms),
+            run_ms: between(run.started, end).saturating_sub(waited_ms),
             total_ms: between(first, end),
         }
     }
@@ -360,7 +363,7 @@ impl Account {
             state: step_word(&entry.status),
             began_after_ms: entry.began.map(|began| between(run.started, began)),
             began_before_ms: entry.began.map_or(0, |began| between(began, run.started)),
-            took_ms: entry.began.zip(done).map(|(began, done)| between(began, done)),
+            took_ms: done.and_then(|done| run.step_ms(entry.step, done)),
             expected_ms: step_ms(entry.step, run, self.drill),
             tries: self.tries.get(&entry.step).copied().unwrap_or(0),
             detail,

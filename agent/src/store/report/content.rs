@@ -7,6 +7,7 @@ use understudy_core::{
     RunKind, SiteNames, Step, Writes,
 };
 
+use super::interruption::Interruption;
 use super::lost::{Basis, LostArtifacts};
 use super::results::Results;
 
@@ -43,6 +44,9 @@ pub struct Report {
     pub ended_wall_ms: Option<i64>,
     /// From the first sign of the outage to the end, by stage.
     pub stages: Stages,
+    /// For how long a return, a switchover or a restore has affected users.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interruption: Option<Interruption>,
     /// Each step of the plan.
     pub steps: Vec<StepReport>,
     /// What may be lost.
@@ -79,6 +83,8 @@ pub(crate) struct Course {
     pub outage_wall_ms: Option<i64>,
     /// When it got its authority. A prepared run has begun earlier.
     pub decided_wall_ms: i64,
+    /// From its start until its end or until now, with the waits for an operator.
+    pub took_ms: u64,
     pub moves_data: bool,
     pub is_past_no_return: bool,
     /// Whether it is an inspection that copies files back.
@@ -145,11 +151,11 @@ pub enum Outcome {
 /// How long each stage took, in milliseconds; none for a stage that was not reached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Stages {
-    /// From the first signal that was not Up until the verdict `SiteDown`.
+    /// From the first signal that was not Up until the outage was known: by the verdict, its alert or an approval request.
     pub detection_ms: Option<u64>,
-    /// From the verdict until the run was started: gates and approval.
+    /// From then until the run was started, and each later wait of the run for an operator.
     pub decision_ms: Option<u64>,
-    /// From the start of the run until its end, or until now.
+    /// From the start of the run until its end, or until now, without the waits that are part of `decision_ms`.
     pub run_ms: u64,
     /// All of it.
     pub total_ms: u64,
@@ -167,7 +173,7 @@ pub struct StepReport {
     /// How long before the start of the run it was prepared.
     #[serde(skip)]
     pub began_before_ms: u64,
-    /// From its first try to done, in milliseconds.
+    /// From its first try to done, without the time in which it waited to be repeated, in milliseconds.
     pub took_ms: Option<u64>,
     /// How long it was expected to take; none = that depends on the amount of data.
     pub expected_ms: Option<u64>,

@@ -1,16 +1,24 @@
-//! The three sentences with which a report begins: why the run began, how it went, and what became of the data.
+//! The three statements with which a report begins: why the run began, how it went, and what became of the data.
 
 use understudy_core::{Authority, LossBound, RunKind, Step};
 use understudy_words::text::date_time;
 
 use super::content::{Outcome, Report};
+use super::interruption::Interruption;
 use super::results::FoundLoss;
 use crate::i18n::Language;
 
 impl Report {
     pub(crate) fn summary(&self, language: Language) -> [String; 3] {
-        [self.beginning(language), self.result(language), self.effect_on_data(language)]
-            .map(|text| language.sentence(text))
+        let mut sentences = [self.beginning(language), self.result(language), self.effect_on_data(language)]
+            .map(|text| language.sentence(text));
+        if let Some(Interruption { ms, was_stopped }) = self.interruption {
+            let time = language.length(ms);
+            let affected =
+                if was_stopped { language.users_had_no_nexus(time) } else { language.users_could_not_upload(time) };
+            sentences[1] = [sentences[1].as_str(), &language.sentence(affected)].join(" ");
+        }
+        sentences
     }
 
     fn beginning(&self, language: Language) -> String {
@@ -31,7 +39,7 @@ impl Report {
         let decided_ms = self.course.decided_wall_ms;
         match self.course.outage_wall_ms {
             Some(ms) => {
-                language.decided_in_outage(from, date_time(ms), decision, language.rounded(decided_ms.abs_diff(ms)))
+                language.decided_in_outage(from, date_time(ms), decision, language.length(decided_ms.abs_diff(ms)))
             }
             None => language.decided_at(decision, date_time(decided_ms)),
         }
@@ -39,7 +47,7 @@ impl Report {
 
     fn result(&self, language: Language) -> String {
         let (from, to) = language.old_and_new_site(&self.sites);
-        let (took, why) = (language.length(self.stages.run_ms), self.why.as_deref().map(|why| language.reported(why)));
+        let (took, why) = (language.length(self.course.took_ms), self.why.as_deref().map(|why| language.reported(why)));
         let is_complete = self.steps.iter().all(|step| step.state == "done");
         let recovery_ms = self.course.outage_wall_ms.and(self.targets.as_ref()).and_then(|results| results.recovery_ms);
         let stuck = self.steps.iter().find(|step| step.state == "stuck");

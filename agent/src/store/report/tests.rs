@@ -289,7 +289,8 @@ fn the_report_of_a_stored_restore_has_three_sentences_and_its_true_loss() {
 
     let text = read(stored, Some(&"nexus-4".into())).unwrap().unwrap().to_text();
 
-    let summary = "root started the restore of gz to a recovery point at 2026-12-31 12:48:04 UTC.\nIt ended after 7.0 s.\n\
+    let summary = "root started the restore of gz to a recovery point at 2026-12-31 12:48:04 UTC.\n\
+                   It ended after 7.0 s. Users had no Nexus for 2.9 s.\n\
                    All changes in Nexus since 2026-12-31 12:47:48 UTC were undone.";
     assert_eq!(text.split("\n\n").nth(1), Some(summary));
     assert!(text.contains("possible loss  at most 23 s") && !text.contains("were lost"), "{text}");

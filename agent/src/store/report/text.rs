@@ -209,15 +209,16 @@ impl Report {
         let mut rows = vec![["", "after", "took", "tries", ""].map(String::from).to_vec()];
         let is_outage = self.stages.detection_ms.is_some();
         if is_outage {
+            rows.push(stage("detection", self.stages.detection_ms, "from the start of the outage until it was known"));
             rows.push(stage(
-                "detection",
-                self.stages.detection_ms,
-                "from the start of the outage until it was confirmed",
+                "decision",
+                self.stages.decision_ms,
+                "from then until the start of the run, and each later wait for an operator",
             ));
-            rows.push(stage("decision", self.stages.decision_ms, "from then until the start of the run"));
         }
         rows.extend(self.steps.iter().map(step_row));
-        rows.push(stage("run", Some(self.stages.run_ms), "from the start of the run until its end"));
+        let waits = if self.stages.run_ms < self.course.took_ms { ", without those waits" } else { "" };
+        rows.push(stage("run", Some(self.stages.run_ms), &format!("from the start of the run until its end{waits}")));
         if is_outage {
             rows.push(stage(
                 "total",

@@ -42,6 +42,9 @@ pub fn line(record: &Record, sites: &SiteNames) {
             let bound = request.bound_at_expiry;
             warn!(pair, request = %id, question = ?request.request_kind, loss_bound = %bound, "approval needed");
         }
+        Record::ObstaclesChanged { request, obstacles, .. } => {
+            warn!(pair, %request, obstacles = obstacles.join("; "), "obstacles of the approval request changed");
+        }
         Record::Escalated { request, .. } => error!(pair, %request, "approval request still unanswered"),
         Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => info!(pair, %request, by, "approved"),
         Record::Answered { request, by, answer: Answer::Denied { reason, .. }, .. } => {

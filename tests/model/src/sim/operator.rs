@@ -85,7 +85,8 @@ impl Sim<'_> {
                     _ => {}
                 }
             }
-            Notice::RequestVoid { .. }
+            Notice::RequestChanged { .. }
+            | Notice::RequestVoid { .. }
             | Notice::Recovered { .. }
             | Notice::VerdictChanged { .. }
             | Notice::RunStarted { .. }
@@ -243,6 +244,9 @@ pub fn words(notice: &Notice) -> String {
     match notice {
         Notice::Request { request, escalated } => {
             format!("request {} ({:?}){}", request.id, request.request_kind, if *escalated { ", again" } else { "" })
+        }
+        Notice::RequestChanged { request } => {
+            format!("request {} has the obstacles {:?}", request.id, request.obstacles)
         }
         Notice::RequestVoid { request, why } => format!("request {request} is void: {why}"),
         Notice::Page { kind, message } => format!("PAGE {kind:?}: {message}"),

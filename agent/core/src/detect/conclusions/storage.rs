@@ -86,6 +86,15 @@ pub(crate) fn cannot_see_release(pair: &Facts<'_>) -> bool {
         && service_probes(pair, Site::Remote).any(|(_, signal)| signal.state.is_down() && !signal.last.is_up())
 }
 
+/// For how long the probes of Nexus at the other site have failed, if a request has timed out in that time.
+pub(crate) fn nexus_hangs_for(pair: &Facts<'_>) -> Option<Duration> {
+    let histories = pair.failure_histories(Site::Remote, |domain| domain == Domain::Service);
+    let failed_ms = histories.filter_map(|history| history.since).map(|since| since.boot_ms).min()?;
+    let has_timed_out = pair.watch.health.timed_out_ms >= Some(failed_ms)
+        || service_probes(pair, Site::Remote).any(|(_, signal)| signal.last.is_timeout());
+    has_timed_out.then(|| pair.now.since(failed_ms))
+}
+
 /// Whether only a `sync` in the pod can tell a cut link from a Ceph that is down, because no upload is stored.
 pub(crate) fn needs_sync(pair: &Facts<'_>) -> bool {
     let is_failing = ceph_probes(pair).any(|(_, signal)| signal.last.is_down());
