@@ -9,11 +9,12 @@ def head: line, (map("---") | "|" + join("|") + "|");
 
 def takeovers:
   map(select(.way == "takeover")) as $all
-  | [["killed", "lagging"], ["frozen"], ["cut"]] as $columns
+  | [["killed", "lagging"], ["frozen"], ["cut"], ["hung"]] as $columns
   | def row(name; f): [name, ($columns[] as $kinds | $all | map(select(.kind | IN($kinds[]))) | f | tostring)] | line;
-  (["seconds, median / maximum", "A killed", "A frozen", "A cut off"] | head),
+  (["seconds, median / maximum", "A killed", "A frozen", "A cut off", "the OSD of A frozen"] | head),
   row("runs"; length),
-  row("from the outage to the approval request"; cell(.requested)),
+  row("Cargo profile"; map(.build // "debug") | unique | join(", ")),
+  row("from the outage to the approval request, or to the offer of a forced failover"; cell(.requested)),
   row("from the outage until Nexus is ready at B"; cell(.ready)),
   row("from the approval until the route is switched and read back"; cell(.routed)),
   row("of that, the cluster publishes Nexus"; cell(.published)),

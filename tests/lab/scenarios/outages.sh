@@ -1,6 +1,7 @@
 # outages.sh - takeovers on real nodes with the settings that `init` writes: their time, their loss, and the fence of the old site.
 #
 #   killed, frozen, cut   an outage of a and a takeover. Then a returns writable, and a client uploads to it all the time
+#   hung                  the OSD of a is frozen, and an operator types the forced failover that `next:` offers
 #   lagging               rbd-mirror at b stops for ten periods of recovery points, and a is killed while it catches up
 #   unsynced              the API server at a is down, and recovery points go on arriving
 #
@@ -14,8 +15,8 @@ fenced_within_ms=10000
 outages() { # [TIMES] [KIND...]: until there are so many rows of each
   local times=5 turn kind
   if [[ ${1:-} =~ ^[0-9]+$ ]]; then times=$1; shift; fi
-  [ $# -gt 0 ] || set -- killed frozen cut lagging unsynced
-  for kind in "$@"; do [[ $kind == @(killed|frozen|cut|lagging|unsynced) ]] || die "no kind $kind: killed frozen cut lagging unsynced"; done
+  [ $# -gt 0 ] || set -- killed frozen cut hung lagging unsynced
+  for kind in "$@"; do [[ $kind == @(killed|frozen|cut|hung|lagging|unsynced) ]] || die "no kind $kind: killed frozen cut hung lagging unsynced"; done
   touch "$outage_rows"
   daemon_dir=us-newcomer
   for ((turn = 1; turn <= times; turn++)); do
@@ -47,19 +48,22 @@ outage_round() { # KIND TURN
     killed) outage_ms=$(now_ms); send_signal KILL a ;;
     frozen) outage_ms=$(now_ms); send_signal STOP a ;;
     cut) outage_ms=$(now_ms); cut_cable a ;;
+    hung) outage_ms=$(now_ms); send_signal STOP a/osd ;;
     lagging) mirror_lags; kill_while_catching_up "$2" ;;
     unsynced) points_without_sync ;;
   esac
   if [ "$1" != unsynced ]; then
+    if [ "$1" = hung ]; then wait_for_offer; else wait_for_request; fi
     timed_takeover
     old_site_returns "$1" "$2"
     [ "$1" != lagging ] || expect "the recovery point has the same bytes at both sites" is_mirrored "$(seen .point)"
   fi
   journal_verifies
   jq -sc --arg kind "$1" --arg at "$(date -u +%FT%TZ)" --arg commit "$(cat "$programs/commit" 2>/dev/null || commit)" --arg machine "$(machine)" \
-    '{ $kind, $at, $commit, $machine } + add' "$facts" | tee -a "$outage_rows" >&2
+    --arg build "$(basename "$programs")" '{ $kind, $at, $commit, $machine, $build } + add' "$facts" | tee -a "$outage_rows" >&2
   # After the row, so that a figure that is missed is kept.
   expect "no upload is lost that is older than was named" last_row '(.loss.beyond // 0) == 0'
+  expect "one command was enough" last_row '(.commands // 1) == 1'
   expect "the old site was fenced in time" last_row "all(.fences[]?; .writable <= $fenced_within_ms)"
 }
 fact() { jq -nc --argjson value "$2" "{ $1: \$value }" >>"$facts"; } # KEY JSON
@@ -142,20 +146,34 @@ start_new_daemon() { # KIND
 
 # --- The takeover
 
-timed_takeover() {
-  local request=$LAB/run/request cpu yes
+# Both leave in run/request what the operator has read.
+wait_for_request() {
   slowly 240 "an approval is requested" seen .request
   fact requested "$(($(times_of '.record == "requested"' | head -n 1) - outage_ms))"
-  slowly 600 "Nexus is ready at b, unless a promotion is requested" \
-    seen '.request.kind == "failover" or (.run | .phase.phase == "forward" and any(.steps[]; .step == "check" and .status.state == "done"))'
+  slowly 600 "Nexus is ready at b, unless a promotion is requested" seen ".request.kind == \"failover\" or ($is_prepared)"
   slowly 20 "the request is 10 s old" seen '.request.asked.wall_ms < now * 1000 - 10000'
-  seen .request >"$request"
+  seen .request >"$LAB/run/request"
+}
+wait_for_offer() {
+  slowly 300 "a failover is offered" seen '.protection.next // "" | startswith("understudy failover")'
+  fact requested "$(($(now_ms) - outage_ms))"
+  slowly 600 "Nexus is ready at b" seen "$is_prepared"
+  slowly 20 "it has been ready for 10 s" seen 'any(.run.steps[]; .step == "check" and .status.at.wall_ms < now * 1000 - 10000)'
+  seen '{ kind: .run.kind, bound, evidence: { points: .run.points } }' >"$LAB/run/request"
+}
+is_prepared='.run | .phase.phase == "forward" and any(.steps[]?; .step == "check" and .status.state == "done")'
+
+timed_takeover() {
+  local request=$LAB/run/request cpu yes words
   fact way "$(jq .kind "$request")"
   fact ready "$(times_of '.record == "outcome" and .step == "check"' | jq -s "map(. - $outage_ms)[-1]")"
+  understudy_ status >&2 || true
+  read -ra words < <(seen .protection.next | jq -r 'ltrimstr("understudy ")')
   cpu=$(cpu_time)
-  expect "an operator approves" understudy_ approve "$(jq -r .id "$request")" --accept-unfenced "power is off" --accept-loss 30m --wait
+  expect "an operator types understudy ${words[*]}" understudy_ "${words[@]}" --wait
   fact busy "$(busy_since "$cpu")"
-  yes=$(times_of '.record == "answered"' | tail -n 1)
+  yes=$(times_of '.record == "run_started"' | tail -n 1)
+  fact commands "$(records '.record | IN("run_started", "unfenced_accepted", "stuck")' | jq -s length)"
   soon 120 "users upload to b" uploads_to b "$yes"
   stop_part users/crowd
   fact first "$(awk -v yes="$yes" -v b="${address[b]}" '$2 > yes && $3 == b { print $2 - yes; exit }' "$numbers")"
@@ -186,6 +204,7 @@ old_site_returns() { # KIND TURN
     killed | lagging) is_fenced_after rebooted restart a ;;
     frozen) is_fenced_after thawed send_signal CONT a ;;
     cut) is_fenced_after reconnected repair_cable a ;;
+    hung) send_signal CONT a/osd; slowly 300 "Nexus at a is read-only or gone" is_read_only_or_gone a ;;
   esac
   # After a promotion the fence stops Nexus.
   if silent is_read_only a; then
@@ -197,6 +216,7 @@ old_site_returns() { # KIND TURN
   fact alerts "$(seen '[.alerts[]?.kind]')"
   fact reported "$(understudy_ report --json | jq '[.. | .observed_ms? | numbers][0]')"
 }
+is_read_only_or_gone() { is_read_only "$1" || is_detached "$1"; } # SITE
 # Notes for how long after its first answer a accepted uploads. A request counts as answered from its start on.
 is_fenced_after() { # WAY COMMAND...
   local way=$1 file=$LAB/users/$writer-$1 since first; shift
