@@ -8,8 +8,8 @@ use super::route::{point_back, switch, wait_for_role};
 use super::steps::halted_move;
 use super::writers::without_fence;
 use crate::model::{
-    Act, Activity, Cause, Demotion, Denial, Gate, GateState, Mode, PodFault, Proof, Reason, Site, Situation, Until,
-    VolumeState, Writes, millis,
+    Act, Activity, Cause, Demotion, Denial, Gate, GateState, Left, Mode, PodFault, Proof, Reason, Site, Situation,
+    Until, VolumeState, Writes, millis,
 };
 
 pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
@@ -123,6 +123,10 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
     let Situation { intent, failover, local, route, .. } = situation;
     let (here, there) = situation.names();
     let is_beside_clone = route.site == Some(Site::Remote) && local.nexus == Writes::Accepted;
+    // A prepared Nexus is isolated, so users cannot reach it.
+    let is_prepared =
+        situation.data.left == Left::Nothing && local.volume.as_clone().is_some_and(|clone| !clone.may_have_served());
+    let lacks_nexus = *local.volume == VolumeState::Absent || is_prepared;
     let repair = Act::RepairService { site: Site::Remote };
     match (&failover.evidence, &failover.standby_fault, failover.denial) {
         (Proof::Watched(reason), ..) => Advice::by_hand(repair, hint(*reason)).see(status(situation)).named("down"),
@@ -139,7 +143,7 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
             let text = "Repair what the self-check fails for. No failover can start until it succeeds again";
             Advice::by_hand(Act::FixSelfCheck, text).see(status(situation)).named("self-check")
         }
-        (Proof::ServiceDown, None, _) if route.site == Some(Site::Local) && *local.volume == VolumeState::Absent => {
+        (Proof::ServiceDown, None, _) if route.site == Some(Site::Local) && lacks_nexus => {
             let text = format!("{}: {here} has no Nexus. Then look here again", point_back(situation, Site::Remote));
             Advice::by_hand(switch(situation, Site::Remote), text)
                 .see(commands::read(situation, "why"))
