@@ -121,12 +121,21 @@ pairs:                                 # the protected pairs; one daemon can hav
           rbd: [rbd]                                 # the program (default)
         period: 10s                                  # as for every probe
         timeout: 8s                                  # as for every probe
-      - name: front                                  # an HTTP GET on a new connection
+      - name: front                                  # an HTTP request on a new connection
         http:
           url: 'https://ingress.a.example.net/healthz' # what to get
           connect_to: 10.1.0.21                      # where to connect instead of asking the DNS
-          expect: [200]                              # statuses that are Up (default any of 2xx)
+          expect: [200]                              # statuses that are Up, also as 200, 3xx or 200-399 (default any of 2xx)
           contains: ok                               # a text that the right answer contains (default none)
+          # not_contains: Maintenance                # a text that it does not contain
+          # expect_text: '^(ok|degraded)$'           # a regular expression that is found in it
+          # expect_json: [{ pointer: /status, equals: UP }] # fields of a JSON answer, and their values
+          # max_response_time: 800ms                 # a slower answer is Down
+          # method: POST                             # default GET, and POST with a body
+          # body: { query: '{ health }' }            # a text is sent as it is, and anything else as JSON
+          # headers: { accept: application/json }    # more headers; secret_headers, user and password are as for a webhook
+          # redirects_to: [docs.example.org]         # other hosts that belong to the service; a redirect to any other is not Up
+          # allow_read_only: true                    # a Nexus that is only watched is Up while it takes no uploads
           ca: /etc/understudy/tls/ca.crt             # roots to trust instead of the system's
       - { name: bastion, domain: control_plane, tcp: { address: '10.1.0.22:22' } } # a TCP connection, HOST:PORT
       - { name: dns-a, domain: control_plane, dns: { name: a.example.net, server: '10.1.0.53:53', expect: 10.1.0.20 } } # server: default the system's; expect: an address among the answers
@@ -255,20 +264,28 @@ pairs:                                 # the protected pairs; one daemon can hav
 
     route:                             # the targets, switched in this order; each is read back
       - webhook:                       # an HTTP call, signed as Standard Webhooks prescribe
-          url: 'https://lb.example.org/hooks/nexus' # the address; it must work without the active site
+          url: 'https://lb.example.org/hooks/nexus' # the address, which must work without the active site; its path and query may have variables
           method: POST                 # POST, PUT, PATCH, GET or DELETE (default POST)
           headers: { x-origin: understudy } # more headers (default none)
           secret_headers: { authorization: 'file:/etc/understudy/secrets/lb-token' } # headers whose value is a secret (default none)
           secret: file:/etc/understudy/secrets/lb-hook # signs the call (whsec_… or raw)
-          body: { pool: nexus, active: '{{site}}', run: '{{run}}' } # any JSON; {{pair}} {{site}} {{run}} {{step}} {{epoch}} {{key}} {{event}} {{message}}, and the values {{before}} and {{to}} of read, are replaced (default a standard event)
-          secrets: { pool: 'file:/etc/understudy/secrets/lb-token' } # secrets that the body may use by their names, here as {{secret:pool}} (default none)
+          body: { pool: nexus, active: '{{site}}', run: '{{run}}' } # any JSON; docs/webhooks.md lists the variables, such as {{to}} (default a standard event)
+          # form: { value: '{{to}}', ttl: 60 } # in place of body: the fields of a form
+          # text: '<Value>{{to}}</Value>' # in place of body: a text, whose variables are escaped as the header content-type demands
+          # user: understudy           # basic authentication, with password: file:PATH
+          # from: primary-a            # the value of {{to}} in a return (default read.before)
+          # to: standby-b              # the value of {{to}} in a failover (default read.expect)
+          secrets: { pool: 'file:/etc/understudy/secrets/lb-token' } # secrets that the URL, the headers and the body may use by their names, here as {{secret:pool}} (default none)
           expect: [200, 202]           # statuses that mean done (default any of 2xx)
           expect_json: { pointer: /status, equals: accepted } # a field of the answer (JSON pointer) that must have a value (default none)
+          # expect_xml: { pointer: /Answer/Errors, equals: 0 } # the same for an element or an attribute of XML
+          # expect_text: '^(good|nochg)' # a regular expression that must be found in the answer
           timeout: 10s                 # of the whole call (default)
           ca: /etc/understudy/tls/ca.crt # roots to trust instead of the system's
-          read:                        # reads the value back (default: the answer to the switch counts, and a lost answer needs an operator)
-            url: 'https://lb.example.org/pools/nexus' # a GET
-            pointer: /active           # JSON pointer into the answer
+          read:                        # reads the value back (default: only the public name confirms the switch, and a lost answer needs an operator)
+            url: 'https://lb.example.org/pools/nexus' # a GET, unless it has method, body, form or text of its own
+            pointer: /active           # JSON pointer into a JSON or XML answer (default: the whole answer)
+            # pattern: 'active=(\S+)'  # in place of pointer: a regular expression, whose first group is the value
             expect: standby-b          # the value that means the standby site
             before: primary-a          # the value that means the active site; any other stops the step (default: not compared)
       - dns_update:                    # a signed DNS update (RFC 2136), only if the record has the old value

@@ -16,7 +16,7 @@ use understudy_clients::text::brief;
 use understudy_config::fuzzing::{Boundary, Read, example, outcome};
 use understudy_config::{DnsUpdate, Pair, Restore, RouteTarget, RouteWebhook};
 
-use crate::hook;
+use crate::hook::webhook::answer::{Expected, interpret};
 use crate::k8s::call::CallFault;
 use crate::k8s::replication::{Replication, ReportedState, hangs};
 use crate::k8s::{lease, node_fit, pods, space};
@@ -146,13 +146,13 @@ fn of_switch(bytes: &[u8]) -> Read {
     let end = bytes.iter().position(|byte| *byte == b'\n').ok_or("no status")?;
     let status = StatusCode::from_bytes(&bytes[..end]).map_err(|error| error.to_string())?;
     let answer = Answer { status, headers: HeaderMap::new(), body: bytes[end + 1..].to_vec().into() };
-    let result = hook::webhook::interpret(&route().call, "the balancer", answer);
+    let result = interpret(&route().call, &Expected::as_written(&route().call), "the balancer", answer);
     result.map(|_| "done".into()).map_err(|error| error.of_write("the switch").with_causes())
 }
 
 fn of_read_back(body: &[u8]) -> Read {
     let read = route().read.as_ref().ok_or("the example reads nothing back")?;
-    webhook::value_in(body, read, || "the route".into()).map_err(|error| error.with_causes())
+    webhook::read_back::value_in(body, read, &route().call).map_err(|error| error.with_causes())
 }
 
 fn of_hook(stdout: &[u8]) -> Read {

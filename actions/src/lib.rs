@@ -29,7 +29,7 @@ pub use context::read::ReadContext;
 use context::site::{Move, Site};
 
 pub use context::{Context, Gatekeeper};
-pub use hook::template::{Secrets, TemplateVars, UnknownVariable, VARIABLES, fill};
+pub use hook::template::TemplateVars;
 pub use steps::fence::parts::describe as describe_fence;
 pub use steps::{check_ahead, run};
 pub use understudy_clients::permit::Permit;

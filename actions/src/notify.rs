@@ -15,6 +15,7 @@ mod text;
 use std::time::Duration;
 
 use http::Method;
+use understudy_clients::document;
 use understudy_clients::http::{Endpoint, HttpError, MAX_ANSWER, Reach, shown, shown_call};
 use understudy_clients::text::brief;
 use understudy_config::{ChatRoom, Heartbeat, Notify, Program, proxy_of_environment};
@@ -156,6 +157,9 @@ pub enum HeartbeatError {
     /// The answer was not 2xx.
     #[error("{target} answered a heartbeat with {status}")]
     Status { target: String, status: http::StatusCode },
+    /// The answer was 2xx, and says that the heartbeat has not counted.
+    #[error("{target} does not know the address of this heartbeat")]
+    Ignored { target: String },
 }
 
 /// Sends one heartbeat: a GET, which every dead man's switch service accepts. It is not retried: the next one follows
@@ -174,9 +178,20 @@ pub async fn beat(heartbeat: &Heartbeat) -> Result<(), HeartbeatError> {
 async fn heartbeat_via(url: &Url, proxy: Option<&Url>) -> Result<(), HeartbeatError> {
     let reach = Reach { url, connect_to: None, ca: None, proxy };
     let endpoint = Endpoint::open(reach, HEARTBEAT_WITHIN)?;
-    // Only the status matters.
-    let status = endpoint.call(endpoint.request(Method::GET), MAX_ANSWER).await?.status;
-    if status.is_success() { Ok(()) } else { Err(HeartbeatError::Status { target: endpoint.target().into(), status }) }
+    let mut body = Vec::new();
+    let head = endpoint.stream(endpoint.request(Method::GET), |chunk| {
+        body.extend_from_slice(chunk);
+        body.len() < MAX_ANSWER
+    });
+    let (status, target) = (head.await?.status, endpoint.target().to_owned());
+    // Healthchecks answers so for a check that does not exist. Other services have a field `ok`.
+    let is_ignored =
+        body.trim_ascii() == b"OK (not found)" || document::json(&body).is_some_and(|answer| answer["ok"] == false);
+    match (status.is_success(), is_ignored) {
+        (false, _) => Err(HeartbeatError::Status { target, status }),
+        (true, true) => Err(HeartbeatError::Ignored { target }),
+        (true, false) => Ok(()),
+    }
 }
 
 #[cfg(test)]

@@ -3,5 +3,7 @@
 pub(crate) mod backend;
 pub mod current;
 pub mod dns_update;
+pub mod public_name;
+pub(crate) mod service;
 pub mod switch;
 pub mod webhook;

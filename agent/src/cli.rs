@@ -162,7 +162,7 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
         Command::Notify(Notify::Test { pair }) => talk(notify::test(&local_settings(global)?, pair.as_deref(), json)),
         Command::Schema { openapi: true, .. } => print_json(&crate::http::api::openapi()),
         Command::Schema { scenario: true, .. } => print_json(&understudy_scenario::schema()),
-        Command::Schema { .. } => print_json(&understudy_config::schema()),
+        Command::Schema { .. } => print_json(&understudy_config::schema_with_spellings()),
         Command::Test { files, show } => test::test(&files, json, show),
         Command::Replay { path, policy, pair } => {
             let path = directory(path, global)?;

@@ -125,7 +125,7 @@ impl Daemon {
         descriptors::allow_enough();
         let (inbox, messages) = Inbox::new();
         let (event_loop, damage) = EventLoop::open(&start, &inbox).await?;
-        let heartbeat = HeartbeatTask::new();
+        let heartbeat = HeartbeatTask::new(start.status.clone());
         let ticked = Arc::default();
         Ok(Self {
             start,
@@ -640,6 +640,11 @@ impl EventLoop {
             Command::RevokeWrites { pair, epoch } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
                     self.runner.background(pair, epoch, resources).revoke_writes();
+                }
+            }
+            Command::ReadPublicName { pair } => {
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.background(pair, 0, resources).read_public_name();
                 }
             }
             Command::ReadWriters { pair, answers } => {

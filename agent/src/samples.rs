@@ -539,6 +539,7 @@ pub fn policy() -> Policy {
         site: Site::Remote,
         domain: Domain::Service,
         votes: true,
+        host: None,
         uploads: false,
         period: second,
         timeout: second,

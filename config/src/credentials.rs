@@ -52,6 +52,7 @@ impl CredentialFiles {
         for target in &pair.route {
             if let RouteTarget::Webhook(route) = target {
                 self.add_webhook(&route.call);
+                route.read.iter().for_each(|read| self.add_url(&read.url));
             }
         }
         for hook in &pair.fence.hooks {
@@ -84,7 +85,7 @@ impl CredentialFiles {
         match kind {
             ProbeKind::Http(http) => {
                 self.roots.extend(http.ca.clone());
-                self.secrets.extend(http.password.clone());
+                self.secrets.extend(http.secrets().cloned());
             }
             ProbeKind::Kind(certificate) => self.roots.extend(certificate.ca.clone()),
             _ => {}
@@ -100,6 +101,6 @@ impl CredentialFiles {
     fn add_webhook(&mut self, call: &Webhook) {
         self.add_url(&call.url);
         self.roots.extend(call.ca.clone());
-        self.secrets.extend(call.secret_headers.values().chain(call.secrets.values()).cloned());
+        self.secrets.extend(call.secret_headers.values().chain(call.secrets.values()).chain(&call.password).cloned());
     }
 }

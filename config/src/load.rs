@@ -7,6 +7,7 @@ mod digest;
 pub(crate) mod document;
 pub(crate) mod expand;
 pub(crate) mod merged;
+pub(crate) mod spellings;
 pub(crate) mod variables;
 
 use std::ffi::OsString;
@@ -123,7 +124,10 @@ impl Config {
         let refused = |error: &serde_saphyr::Error| LoadError::File(Problem::of(error, file, text));
         let mut written = MergedSettings::new(Tree::read(text).map_err(|error| refused(&error))?);
         let variables = variables::ours(variables)?;
+        // A variable may name a key of the full spelling, and may itself have a natural one.
+        written.rewrite(spellings::normalize);
         variables::lay_over(&mut written, &variables)?;
+        written.rewrite(|tree| !variables.is_empty() && spellings::normalize(tree));
         let wrong = |wrong: SettingError, written: &MergedSettings| LoadError::of(wrong, written, file, text);
         if let Err(incomplete) = expand::complete(&mut written, Path::new(file)) {
             // An unknown key may be a misspelling of the missing one.

@@ -51,6 +51,7 @@ impl Probe {
             site,
             domain: self.effective_domain(),
             votes: self.votes(),
+            host: None,
             uploads: self.uploads(),
             period: self.period.0,
             timeout: self.timeout.0,
@@ -139,12 +140,13 @@ fn self_check(check: &SelfCheck) -> core::SelfCheck {
 }
 
 fn pair_policy(pair: &Pair, config: &Config) -> core::PairPolicy {
-    let at = |site| move |probe: &Probe| probe.policy(site);
+    let host = |probe: &Probe| remote_host(&probe.kind).filter(|_| pair.purpose() == Purpose::Watch);
+    let at = |site| move |probe: &Probe| core::ProbePolicy { host: host(probe), ..probe.policy(site) };
     let probes = pair.probes.iter().map(at(Site::Remote)).chain(pair.standby_probes.iter().map(at(Site::Local)));
     core::PairPolicy {
         name: PairName::from(pair.name.as_str()),
         sites: core::SiteNames {
-            remote: config.other_site.clone().or_else(|| watched_host(pair)),
+            remote: watched_host(pair).or_else(|| config.other_site.clone()),
             local: Some(config.site.clone()).filter(|name| !name.is_empty()),
         },
         mode: pair.effective_mode(config.mode),
@@ -188,6 +190,22 @@ fn watched_host(pair: &Pair) -> Option<String> {
     (pair.purpose() == Purpose::Watch).then(|| host.to_owned())
 }
 
+/// The host that a probe connects to; none if that is this machine, or is not known.
+fn remote_host(kind: &ProbeKind) -> Option<String> {
+    let host = match kind {
+        ProbeKind::Http(http) => match (&http.proxy, http.connect_to) {
+            (None, Some(to)) => to.ip.to_string(),
+            (proxy, _) => proxy.as_ref().unwrap_or(&http.url).host_str()?.to_owned(),
+        },
+        ProbeKind::Tcp(tcp) => tcp.address.rsplit_once(':')?.0.to_lowercase(),
+        ProbeKind::Dns(dns) => dns.server?.ip().to_string(),
+        _ => return None,
+    };
+    let host = host.trim_matches(['[', ']', '.']);
+    let is_local = host == "localhost" || host.parse().is_ok_and(|address: std::net::IpAddr| address.is_loopback());
+    (!is_local).then(|| host.to_owned())
+}
+
 /// Read at the standby site, so that it never reports Down, as a mirror probe.
 fn copy_age(pair: &Pair) -> Option<core::ProbePolicy> {
     let timeout = pair.storage.copy_age()?.timeout();
@@ -196,6 +214,7 @@ fn copy_age(pair: &Pair) -> Option<core::ProbePolicy> {
         site: Site::Remote,
         domain: Domain::Storage,
         votes: false,
+        host: None,
         uploads: false,
         period: COPY_AGE_PERIOD.max(timeout),
         timeout,
@@ -225,10 +244,7 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
         mirrored: rbd.is_some(),
         aged: pair.storage.copy_age().is_some(),
         kubernetes: pair.restore.is_some() || pair.deploy.is_some(),
-        demotes: rbd.is_some()
-            && pair.restore.is_some()
-            && pair.deploy.is_some()
-            && pair.rbd_to_read_active().is_some(),
+        demotes: pair.can_switch_over(),
         undo_point: rbd.is_some_and(|rbd| rbd.undo_point),
         routes: pair.route.iter().map(RouteTarget::name).collect(),
         route_check: pair.route_check.is_some(),

@@ -5,8 +5,9 @@ use serde_json::{Value, json};
 
 use crate::Config;
 use crate::load::expand::watch_only::FAILOVER_KEYS;
+use crate::load::spellings::{LISTS, MAIN_KEYS};
 
-/// The schema of the whole file, for editors and for `understudy schema`.
+/// The schema of the whole file in its full spelling.
 ///
 /// # Panics
 /// Never: a test generates it.
@@ -30,6 +31,50 @@ pub fn schema() -> Schema {
     schema["if"] = json!({ "allOf": [{ "not": { "required": ["sites"] } }, some_moved] });
     schema["then"] = full;
     Schema::try_from(schema).expect("it was one")
+}
+
+/// The same with the natural spellings of `load/spellings.rs`, for editors and for `understudy schema`.
+///
+/// # Panics
+/// Never: a test generates it.
+#[must_use]
+pub fn schema_with_spellings() -> Schema {
+    let mut schema = schema().to_value();
+    allow_spellings(&mut schema);
+    let definitions = schema["$defs"].as_object_mut().into_iter().flatten();
+    definitions.for_each(|(_, definition)| allow_spellings(definition));
+    Schema::try_from(schema).expect("it was one")
+}
+
+fn allow_spellings(definition: &mut Value) {
+    let or = |full: &mut Value, other: Value| {
+        let description = full.get("description").cloned().unwrap_or_else(|| json!(""));
+        *full = json!({ "description": description, "anyOf": [full.take(), other] });
+    };
+    let text = json!({ "type": "string" });
+    let mut maps = vec![definition];
+    while let Some(map) = maps.pop().and_then(Value::as_object_mut) {
+        for (keyword, value) in map {
+            match keyword.as_str() {
+                "oneOf" => maps.extend(value.as_array_mut().into_iter().flatten()),
+                "properties" => {
+                    for (key, full) in value.as_object_mut().into_iter().flatten() {
+                        match key.as_str() {
+                            "expect" if full["items"]["type"] == "integer" => {
+                                let code = json!({ "type": ["integer", "string"] });
+                                or(full, json!({ "anyOf": [code, { "type": "array", "items": code }] }));
+                            }
+                            "pairs" => or(&mut full["items"], text.clone()),
+                            key if LISTS.contains(&key) && full["type"] == "array" => or(full, full["items"].clone()),
+                            key if MAIN_KEYS.iter().any(|(of, _)| *of == key) => or(full, text.clone()),
+                            _ => {}
+                        }
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
 }
 
 /// Removes `keys` from the required keys of the schema at `pointer`, and returns a schema that requires them.

@@ -21,4 +21,7 @@ pub enum ProbeError {
     /// Correct the setting.
     #[error("failed to use {what}: {why}")]
     Setting { what: &'static str, why: String },
+    /// The request of an HTTP probe cannot be made from its settings.
+    #[error(transparent)]
+    Request(#[from] understudy_clients::http::probe::UnusableProbe),
 }

@@ -11,3 +11,4 @@ pub(crate) mod nexus;
 pub(crate) mod rbd_mirror;
 pub(crate) mod rook;
 pub(crate) mod tcp;
+pub(crate) mod watched_nexus;

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use understudy_config::{self as config, Pair, ProbeKind as Kind, SelfCheck};
-use understudy_core::{Purpose, Site, millis};
+use understudy_core::{Site, millis};
 
 use crate::context::ProbeContext;
 use crate::context::shared::Shared;
@@ -127,8 +127,8 @@ impl Prober {
             Kind::Rook(settings) => Prober::Rook(Box::new(Rook::new(settings, place, shared).await?)),
             Kind::Ceph(settings) => Prober::Ceph(Ceph::new(settings)?),
             Kind::Http(settings) => {
-                let is_only_watched = place.pair.is_some_and(|(pair, _)| pair.purpose() == Purpose::Watch);
-                Prober::Http(Box::new(Http::new(settings, place.connect_within, is_only_watched, &mut shared.net)?))
+                let purpose = place.pair.map(|(pair, _)| pair.purpose());
+                Prober::Http(Box::new(Http::new(settings, place.connect_within, purpose, &mut shared.net)?))
             }
             Kind::Tcp(settings) => Prober::Tcp(Tcp::new(settings, place.connect_within, &mut shared.net)?),
             Kind::Exec(settings) => Prober::Exec(Exec::new(settings)?),

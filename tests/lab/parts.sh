@@ -40,8 +40,8 @@ ceph_dir=$cache/ceph-$CEPH kernel_dir=$cache/linux-$LINUX helm_dir=$cache/helm-$
 # Ceph's directory has a Python that cannot make a virtual environment.
 PATH=${PATH//"$ceph_dir/bin:"/}
 packages=(patchelf fuse3 jq openssl curl util-linux e2fsprogs)
-routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backend-sqlite3 haproxy nginx-light socat procps python3 curl faketime)
-routes_programs=(named nsupdate dig rndc unbound pdns_server pdnsutil haproxy nginx socat ps python3 curl faketime)
+routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backend-sqlite3 knot haproxy nginx-light socat procps python3 curl faketime)
+routes_programs=(named nsupdate dig rndc unbound pdns_server pdnsutil knotd haproxy nginx socat ps python3 curl faketime)
 alerts_packages=(prometheus prometheus-alertmanager)
 alerts_programs=(prometheus prometheus-alertmanager promtool)
 lab_packages=(nftables iproute2 iputils-ping vde-switch vde-wirefilter)
@@ -214,7 +214,7 @@ versions() {
     named -v; unbound -V | sed -n '1s/^/unbound /p'
     # It exits with a status of its own.
     { pdns_server --version 2>&1 || true; } | grep -o 'PowerDNS Authoritative Server [0-9.]*'
-    haproxy -v | sed -n 1p; nginx -v 2>&1
+    knotd --version; haproxy -v | sed -n 1p; nginx -v 2>&1
   }
   if [ -z "$(why_not k8s)" ]; then
     "$k8s_dir/bin/kube-apiserver" --version

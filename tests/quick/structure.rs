@@ -30,7 +30,7 @@ const LAYERS: [(&str, &str); 4] = [
         "actions",
         "context hook k8s manifests nexus rbd promotion route workload clones sites notify exports recovery_point steps replicas preflight fuzzing",
     ),
-    ("config", "yaml host settings credentials load schema reload policy check effective fuzzing"),
+    ("config", "yaml template host settings credentials load schema reload policy check effective fuzzing"),
     ("probes", "error measurement schedule result net context kinds probe witness fuzzing"),
 ];
 

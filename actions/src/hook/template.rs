@@ -1,34 +1,23 @@
-//! Fills the variables of a webhook's body: `{{pair}}`, `{{epoch}}` and the like, in any text of any JSON.
+//! Fills the variables of a webhook, such as `{{to}}`, each escaped for its place.
 //!
-//! In: a JSON value of the settings, and the current [`TemplateVars`]. Out: the value to send. An unknown variable is an
-//! error, so that `understudy check`, which uses the same list, finds a typing error before the receiver does. Start
-//! reading at [`fill`].
+//! In: a text or a JSON value of the settings, and the current [`TemplateVars`]. Out: what is sent. Start reading at [`Filler`].
 
 use std::collections::BTreeMap;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
+use understudy_config::template::{self, SECRET, UnknownVariable};
 use understudy_core::{Step, StepInput};
 
 use crate::context::read::NO_RUN;
 use crate::{Context, ReadContext};
 
-/// Every variable that a body may use.
-pub use understudy_config::BODY_VARIABLES as VARIABLES;
+/// The secrets that a webhook may use as `{{secret:NAME}}`, by their names.
+pub(crate) type Secrets = BTreeMap<String, SecretString>;
 
-/// The secrets that a body may use as `{{secret:NAME}}`, by their names.
-pub type Secrets = BTreeMap<String, SecretString>;
-
-/// The prefix of a variable that names a secret.
-const SECRET: &str = "secret:";
-
-/// A body uses a variable that does not exist, or does not close one.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{{{{{name}}}}} is not a variable of a body; there are: {}", VARIABLES.join(", "))]
-pub struct UnknownVariable {
-    /// The text between the braces.
-    pub name: String,
-}
+/// All but the unreserved characters of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The values of the variables.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -97,45 +86,87 @@ impl TemplateVars {
     }
 }
 
-/// `value` with every variable in its texts replaced; field names are not changed.
-///
-/// # Errors
-/// [`UnknownVariable`], which names it.
-pub fn fill(value: &Value, words: &TemplateVars, secrets: &Secrets) -> Result<Value, UnknownVariable> {
-    Ok(match value {
-        Value::String(text) => Value::String(fill_text(text, words, secrets)?),
-        Value::Array(items) => {
-            Value::Array(items.iter().map(|item| fill(item, words, secrets)).collect::<Result<_, _>>()?)
-        }
-        Value::Object(fields) => {
-            let filled = fields.iter().map(|(name, field)| Ok((name.clone(), fill(field, words, secrets)?)));
-            Value::Object(filled.collect::<Result<_, _>>()?)
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
-    })
+/// Where a value stands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// In a text that is escaped as a whole afterwards, or not at all.
+    Plain,
+    /// In the path or the query of a URL, or in a form.
+    Url,
+    /// In the value of a header, which is one line.
+    Header,
+    /// Between the quotes of a JSON string.
+    Json,
+    /// In the text of an XML element, or between the quotes of an attribute.
+    Xml,
+    /// In a regular expression.
+    Pattern,
 }
 
-fn unknown(name: &str) -> UnknownVariable {
-    UnknownVariable { name: name.to_owned() }
-}
+impl Place {
+    /// The forms in which a receiver may repeat a secret.
+    pub(crate) const SENT: [Self; 5] = [Self::Url, Self::Json, Self::Xml, Self::Header, Self::Plain];
 
-/// Replaced text is not searched again: a message may contain `{{` itself.
-fn fill_text(text: &str, words: &TemplateVars, secrets: &Secrets) -> Result<String, UnknownVariable> {
-    let mut filled = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once("{{") {
-        filled.push_str(before);
-        let (variable, behind) = after.split_once("}}").ok_or_else(|| unknown(after))?;
-        let variable = variable.trim();
-        let value = match variable.strip_prefix(SECRET) {
-            Some(name) => secrets.get(name).map(ExposeSecret::expose_secret),
-            None => words.get(variable),
-        };
-        filled.push_str(value.ok_or_else(|| unknown(variable))?);
-        rest = behind;
+    /// That of a body with this `content-type`.
+    pub(crate) fn of_body(content_type: &str) -> Self {
+        let content_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+        let kinds = [("xml", Self::Xml), ("json", Self::Json), ("x-www-form-urlencoded", Self::Url)];
+        kinds.into_iter().find(|(end, _)| content_type.ends_with(end)).map_or(Self::Plain, |(_, place)| place)
     }
-    filled.push_str(rest);
-    Ok(filled)
+
+    pub(crate) fn escape(self, value: &str) -> String {
+        match self {
+            Self::Plain => value.to_owned(),
+            Self::Url => utf8_percent_encode(value, RESERVED).to_string(),
+            Self::Header => value.replace(char::is_control, " "),
+            Self::Json => {
+                let quoted = Value::from(value).to_string();
+                quoted[1..quoted.len() - 1].to_owned()
+            }
+            Self::Xml => {
+                // XML has no way to write the other control characters.
+                let value = value.replace(|c: char| c.is_control() && !matches!(c, '\t' | '\n' | '\r'), " ");
+                let entities = [("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\"", "&quot;"), ("'", "&apos;")];
+                entities.into_iter().fold(value, |value, (character, entity)| value.replace(character, entity))
+            }
+            Self::Pattern => regex::escape(value),
+        }
+    }
+}
+
+/// The values for one call.
+pub(crate) struct Filler<'a> {
+    /// None for a call that the daemon has built itself. Its texts are sent as they are.
+    pub(crate) vars: Option<&'a TemplateVars>,
+    pub(crate) secrets: Secrets,
+}
+
+impl Filler<'_> {
+    /// `text` with every variable replaced.
+    pub(crate) fn text(&self, text: &str, place: Place) -> Result<String, UnknownVariable> {
+        let is_foreign = matches!(place, Place::Url | Place::Header) && template::is_foreign(text);
+        let Some(vars) = self.vars.filter(|_| !is_foreign) else { return Ok(text.to_owned()) };
+        template::fill(text, |name| {
+            let value = match name.strip_prefix(SECRET) {
+                Some(name) => self.secrets.get(name).map(ExposeSecret::expose_secret),
+                None => vars.get(name),
+            };
+            value.map(|value| place.escape(value))
+        })
+    }
+
+    /// `value` with every variable in its keys and strings replaced.
+    pub(crate) fn json(&self, value: &Value) -> Result<Value, UnknownVariable> {
+        Ok(match value {
+            Value::String(text) => Value::String(self.text(text, Place::Plain)?),
+            Value::Array(items) => Value::Array(items.iter().map(|item| self.json(item)).collect::<Result<_, _>>()?),
+            Value::Object(fields) => {
+                let filled = fields.iter().map(|(name, field)| Ok((self.text(name, Place::Plain)?, self.json(field)?)));
+                Value::Object(filled.collect::<Result<_, _>>()?)
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
+        })
+    }
 }
 
 #[cfg(test)]
@@ -145,48 +176,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_variable_is_replaced_in_every_text_at_any_depth() {
-        let all = VARIABLES.map(|variable| format!("{{{{{variable}}}}}")).join(" ");
+    fn every_variable_is_replaced_in_every_key_and_text_at_any_depth() {
+        let all = template::VARIABLES.map(|variable| format!("{{{{{variable}}}}}")).join(" ");
 
-        let filled = fill(&json!({ "a": [{ "b": all }], "n": 7, "t": true, "z": null }), &words(), &none());
+        let filled = filler(&words()).json(&json!({ "a": [{ "{{to}}": all }], "n": 7, "t": true, "z": null }));
 
-        let expected = json!({ "a": [{ "b": "P S R T E K V M B N" }], "n": 7, "t": true, "z": null });
+        let expected = json!({ "a": [{ "N": "P S R T E K V M B N" }], "n": 7, "t": true, "z": null });
         assert_eq!(filled, Ok(expected));
     }
 
     #[test]
-    fn an_unknown_variable_is_an_error_that_lists_the_known_ones() {
-        let error = fill(&json!(["{{ pair }}", "{{pears}}"]), &words(), &none()).unwrap_err();
+    fn a_value_is_escaped_for_its_place() {
+        let words = TemplateVars { to: "a&b=/\"<.\n".into(), ..words() };
 
-        assert_eq!(
-            error.to_string(),
-            "{{pears}} is not a variable of a body; there are: pair, site, run, step, epoch, key, event, message, before, to"
-        );
-    }
-
-    #[test]
-    fn a_variable_that_is_not_closed_is_an_error() {
-        assert_eq!(fill(&json!("x {{pair"), &words(), &none()), Err(unknown("pair")));
-    }
-
-    #[test]
-    fn what_was_filled_in_is_not_filled_again() {
-        let words = TemplateVars { message: "{{key}}".into(), ..words() };
-
-        assert_eq!(fill(&json!("{{message}}"), &words, &none()), Ok(json!("{{key}}")));
+        for (place, expected) in [
+            (Place::Plain, "a&b=/\"<.\n"),
+            (Place::Url, "a%26b%3D%2F%22%3C.%0A"),
+            (Place::Header, "a&b=/\"<. "),
+            (Place::Json, "a&b=/\\\"<.\\n"),
+            (Place::Xml, "a&amp;b=/&quot;&lt;.\n"),
+            (Place::Pattern, "a\\&b=/\"<\\.\n"),
+        ] {
+            assert_eq!(filler(&words).text("{{to}}", place).unwrap(), expected, "{place:?}");
+        }
     }
 
     #[test]
     fn a_secret_is_filled_in_by_its_name_and_no_other_text_can_ask_for_it() {
-        let secrets = Secrets::from([("key".to_owned(), "k3y".into())]);
         let words = TemplateVars { message: "{{secret:key}}".into(), ..words() };
+        let fill = |text| filler(&words).text(text, Place::Plain);
 
-        assert_eq!(fill(&json!("{{secret:key}} {{message}}"), &words, &secrets), Ok(json!("k3y {{secret:key}}")));
-        assert_eq!(fill(&json!("{{secret:other}}"), &words, &secrets), Err(unknown("secret:other")));
+        assert_eq!(fill("{{secret:key}} {{message}}").unwrap(), "k3y {{secret:key}}");
+        assert_eq!(fill("{{secret:other}}"), Err(UnknownVariable { name: "secret:other".into() }));
     }
 
-    fn none() -> Secrets {
-        Secrets::new()
+    fn filler(words: &TemplateVars) -> Filler<'_> {
+        Filler { vars: Some(words), secrets: Secrets::from([("key".to_owned(), "k3y".into())]) }
     }
 
     fn words() -> TemplateVars {

@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
 use serde_json::Value;
 use understudy_clients::clock;
@@ -22,9 +20,6 @@ use crate::hook::webhook::{self, WebhookError};
 
 /// The path of Alertmanager's alerts API.
 const ALERTS: &str = "/api/v2/alerts";
-
-/// Longer than any chat service needs, and as long as a webhook without a timeout of its own.
-const WITHIN: Duration = Duration::from_secs(10);
 
 /// The limit of one attempt, whatever the receiver's own timeout is.
 const TRY_WITHIN: Duration = Duration::from_secs(15);
@@ -45,11 +40,11 @@ impl Call {
     pub fn all(to: &Notify, words: &Message) -> Result<Vec<Self>, WebhookError> {
         Ok(match to {
             Notify::Webhook(hook) => {
-                let is_configured = !hook.expect.is_empty() || hook.expect_json.is_some();
+                let is_configured = !hook.expect.is_empty() || hook.judges_body();
                 let response_format = if is_configured { ResponseFormat::Configured } else { ResponseFormat::Status };
                 vec![Self { hook: (**hook).clone(), body: None, response_format }]
             }
-            Notify::Alertmanager(to) => vec![to_alertmanager(to, words)?],
+            Notify::Alertmanager(to) => vec![to_alertmanager(to, words)],
             Notify::Chat(service, room) => vec![to_room(*service, room, words)?],
             Notify::Pager(service, account) => to_pager(*service, account, words)?,
             Notify::Command(_) => Vec::new(),
@@ -99,31 +94,27 @@ impl Call {
     }
 }
 
-fn to_alertmanager(to: &Alertmanager, words: &Message) -> Result<Call, WebhookError> {
+fn to_alertmanager(to: &Alertmanager, words: &Message) -> Call {
     let keys = &to.0;
     let mut url = to.url().clone();
     // Users may also write the full API URL, as they do for `curl`.
     url.set_path(&format!("{}{ALERTS}", url.path().trim_end_matches('/').trim_end_matches(ALERTS)));
-    let mut hook = Webhook {
+    let hook = Webhook {
+        user: keys.user.clone(),
+        password: keys.password.clone(),
         headers: keys.headers.clone(),
         secret_headers: keys.secret_headers.clone(),
         // Listed so that it is masked if a response repeats it.
         secrets: keys.password.iter().map(|password| ("password".to_owned(), password.clone())).collect(),
         ca: keys.ca.clone(),
         proxy: keys.proxy.clone(),
-        ..post_to(url)
+        ..Webhook::to(url.into())
     };
-    if let (Some(user), Some(password)) = (&keys.user, &keys.password) {
-        let password = password.read().map_err(|source| unusable("alertmanager", source))?;
-        let login = STANDARD.encode(format!("{user}:{}", password.expose_secret()));
-        // A header of this name is sent as a sensitive one.
-        hook.headers.insert("authorization".into(), format!("Basic {login}"));
-    }
-    Ok(Call {
+    Call {
         hook,
         body: Some(alertmanager::alerts(to, words, clock::timestamp())),
         response_format: ResponseFormat::Status,
-    })
+    }
 }
 
 /// The address of a chat room.
@@ -140,24 +131,6 @@ fn unusable(name: &str, source: impl Into<Box<dyn std::error::Error + Send + Syn
     WebhookError::Unusable { target: name.to_owned(), source: source.into() }
 }
 
-/// A POST with default settings.
-fn post_to(url: Url) -> Webhook {
-    Webhook {
-        url: url.into(),
-        method: "POST".into(),
-        headers: BTreeMap::new(),
-        secret_headers: BTreeMap::new(),
-        body: None,
-        secrets: BTreeMap::new(),
-        secret: None,
-        expect: Vec::new(),
-        expect_json: None,
-        timeout: understudy_config::Span(WITHIN),
-        ca: None,
-        proxy: None,
-    }
-}
-
 fn to_room(service: ChatService, room: &ChatRoom, words: &Message) -> Result<Call, WebhookError> {
     let api = chat::api(service);
     let mut url = address(service.key(), room)?;
@@ -166,7 +139,7 @@ fn to_room(service: ChatService, room: &ChatRoom, words: &Message) -> Result<Cal
         let secret = secret.read().map_err(|source| unusable(service.key(), source))?;
         sign(secret.expose_secret(), &mut url, &mut body);
     }
-    let hook = Webhook { ca: room.ca.clone(), proxy: room.proxy.clone(), ..post_to(url) };
+    let hook = Webhook { ca: room.ca.clone(), proxy: room.proxy.clone(), ..Webhook::to(url.into()) };
     Ok(Call { hook, body: Some(body), response_format: api.response_format })
 }
 
@@ -177,7 +150,7 @@ fn to_pager(service: PagerService, account: &Pager, words: &Message) -> Result<V
         proxy: account.proxy.clone(),
         // Listed so that it is masked if a response repeats it.
         secrets: BTreeMap::from([("key".to_owned(), account.key.clone())]),
-        ..post_to(account.url.clone())
+        ..Webhook::to(account.url.clone().into())
     };
     let calls = (pager::api(service).calls)(words, key.expose_secret(), &post);
     let call = |(hook, body)| Call { hook, body: Some(body), response_format: ResponseFormat::Status };

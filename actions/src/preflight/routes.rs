@@ -10,11 +10,12 @@ use futures::future::join_all;
 use hickory_proto::rr::{RData, RecordType};
 use tokio::time::timeout;
 use understudy_config::{CheckResult, DnsUpdate, RouteTarget, Span};
+use understudy_core::{Mode, PublicName};
 
 use super::{hosts, write_back};
 use crate::context::check::at_standby;
 use crate::route::backend::{DryRunResult, Reading};
-use crate::route::{dns_update, switch, webhook};
+use crate::route::{dns_update, public_name, switch, webhook};
 use crate::steps::route::route_check;
 use crate::{ReadContext, StepError};
 
@@ -29,14 +30,15 @@ const RESOLVE_WITHIN: Duration = Duration::from_secs(3);
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (mut results, readings) = of_targets(ctx).await;
-    let (servers, hidden, hosts, rivals) = tokio::join!(
+    let (public, servers, hidden, hosts, rivals) = tokio::join!(
+        public_name(ctx),
         route_check::dry_run_check(ctx),
         hidden_primary(ctx),
         hosts::all(ctx, &readings),
         write_back::all(ctx, &readings)
     );
     results.extend(servers.into_iter().map(|(name, tried)| at_standby(name, tried)));
-    results.into_iter().chain(hidden).chain(hosts).chain(rivals).collect()
+    results.into_iter().chain(public).chain(hidden).chain(hosts).chain(rivals).collect()
 }
 
 /// The results of the targets, and what each has answered.
@@ -50,23 +52,16 @@ pub(super) async fn of_targets(ctx: &ReadContext) -> (Vec<CheckResult>, Vec<Read
         match tried {
             Ok(None) => {
                 results.push(
-                    CheckResult::skipped("nothing reads it back: add `read`, and it is tried".into()).named(name),
+                    CheckResult::skipped("nothing reads it back: add `read`, and it is tried".into()).named(&name),
                 );
+                results.push(CheckResult::skipped(how_to_try(ctx)).named(format!("{name} write")));
             }
             Ok(Some(trial)) => {
                 let warnings = trial.warning.into_iter().chain(long_ttl(ctx, &trial.reading));
                 results.push(CheckResult::ok(trial.detail).named(&name));
                 results.extend(warnings.map(|warning| CheckResult::warning(warning).named(format!("{name} records"))));
                 if !trial.is_write_tried {
-                    let why = match ctx.pair.purpose().is_failover() {
-                        true => {
-                            "only a switch shows whether the daemon may change it: try `understudy switchover` once"
-                        }
-                        false => {
-                            "only a switch shows whether the daemon may change it: try `understudy failover --force --reason test` once, and then `understudy return`"
-                        }
-                    };
-                    results.push(CheckResult::skipped(why.into()).named(format!("{name} write")));
+                    results.push(CheckResult::skipped(how_to_try(ctx)).named(format!("{name} write")));
                 }
                 reading = trial.reading;
             }
@@ -75,6 +70,40 @@ pub(super) async fn of_targets(ctx: &ReadContext) -> (Vec<CheckResult>, Vec<Read
         readings.push(reading);
     }
     (results, readings)
+}
+
+/// How an operator can try a write. It names only commands that this pair accepts, and none that leave it without a way back.
+fn how_to_try(ctx: &ReadContext) -> String {
+    let (pair, name) = (&ctx.pair, &ctx.pair.name);
+    let way = match pair.route_back() {
+        Err(why) => format!("a trial needs a way back, and {why}"),
+        Ok(_) if pair.mode == Some(Mode::Observe) => "the mode observe allows no switch".into(),
+        Ok(_) if !pair.purpose().is_failover() => {
+            format!("try `understudy failover {name} --force --reason test` once, and then `understudy return {name}`")
+        }
+        Ok(_) if pair.can_switch_over() => format!("try `understudy switchover {name}` once"),
+        Ok(_) => "try the same change by hand once, with the daemon's login".into(),
+    };
+    format!("only a switch shows whether the daemon may change it: {way}")
+}
+
+/// Without a reading of its own, only the public name confirms a switch.
+async fn public_name(ctx: &ReadContext) -> Option<CheckResult> {
+    if ctx.pair.route_check.is_some() || ctx.pair.route.iter().all(RouteTarget::is_readable) {
+        return None;
+    }
+    let seen = public_name::read(&ctx.pair).await;
+    let text = seen.describe(&ctx.sites);
+    let found = match seen {
+        PublicName::Answers { .. } => CheckResult::ok(text),
+        PublicName::Fails { .. } => CheckResult::warning(format!(
+            "{text}. If that stays so after a switch, it has an alert: add `read` or `route_check`"
+        )),
+        PublicName::NotConfigured => {
+            CheckResult::warning(format!("{text}, so nothing confirms a switch: add `read` or `route_check`"))
+        }
+    };
+    Some(found.named("public name"))
 }
 
 /// `None` if nothing reads it.
@@ -148,4 +177,40 @@ async fn name_servers(update: &DnsUpdate) -> Option<BTreeSet<IpAddr>> {
         }
     }
     Some(addresses)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use understudy_config::{Pair, Storage};
+    use understudy_core::SiteNames;
+
+    use super::*;
+    use crate::testing::{pair, yaml};
+
+    #[test]
+    fn the_advice_to_try_a_write_names_only_commands_that_the_pair_accepts() {
+        let advice = |keys: &str, change: fn(&mut Pair)| {
+            let mut pair =
+                Pair { route: yaml(&format!("[{{ webhook: {{ url: 'http://lb/', {keys} }} }}]")), ..pair("") };
+            pair.storage = Storage::None;
+            change(&mut pair);
+            how_to_try(&ReadContext::new(Arc::new(pair), SiteNames::default()))
+        };
+        let both_ways = "from: a, to: b";
+
+        let of_switch = advice(both_ways, |pair| pair.name = "www".into());
+        let others = [
+            advice("", |_| {}),
+            advice(both_ways, |pair| pair.mode = Some(Mode::Observe)),
+            advice(both_ways, |pair| pair.storage = yaml("{ rbd: { images: [pool/image] } }")),
+        ];
+
+        assert!(
+            of_switch
+                .contains("`understudy failover www --force --reason test` once, and then `understudy return www`")
+        );
+        assert!(others.iter().all(|advice| !advice.contains("`understudy")), "{others:#?}");
+    }
 }

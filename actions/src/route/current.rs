@@ -33,11 +33,7 @@ pub struct RouteState {
 /// Whether any target of `pair` can be read.
 #[must_use]
 pub fn is_readable(pair: &Pair) -> bool {
-    pair.route.iter().any(can_be_read)
-}
-
-fn can_be_read(target: &RouteTarget) -> bool {
-    !matches!(target, RouteTarget::Webhook(route) if route.read.is_none())
+    pair.route.iter().any(RouteTarget::is_readable)
 }
 
 /// Reads every target that can be read.
@@ -46,7 +42,7 @@ pub async fn now(ctx: &ReadContext) -> RouteState {
     let leads = all.iter().map(|one| one.site.map(site_of)).reduce(|one, other| one.filter(|_| one == other)).flatten();
     let routed =
         if all.is_empty() { Routed::Unreadable } else { routed(all.iter().filter_map(|one| one.site).collect()) };
-    let readable = ctx.pair.route.iter().enumerate().filter(|(_, target)| can_be_read(target));
+    let readable = ctx.pair.route.iter().enumerate().filter(|(_, target)| target.is_readable());
     let targets = readable.zip(&all).map(|((position, target), reading)| TargetReading {
         position,
         name: names(target, reading),
@@ -132,7 +128,7 @@ fn names(target: &RouteTarget, reading: &Reading) -> String {
 
 async fn readings(caller: Caller<'_>) -> Vec<Reading> {
     let route = &caller.direction.ctx().pair.route;
-    join_all(route.iter().filter(|target| can_be_read(target)).map(|target| of(caller, target))).await
+    join_all(route.iter().filter(|target| target.is_readable()).map(|target| of(caller, target))).await
 }
 
 async fn of(caller: Caller<'_>, target: &RouteTarget) -> Reading {
@@ -140,10 +136,7 @@ async fn of(caller: Caller<'_>, target: &RouteTarget) -> Reading {
         RouteTarget::DnsUpdate(update) => dns_update::read(caller.direction, update).await,
         RouteTarget::Switch(switch) => switch::read(caller, switch).await,
         RouteTarget::Webhook(route) => {
-            let Some(read) = &route.read else { return Reading::default() };
-            webhook::points_to(caller.direction, &route.call, read)
-                .await
-                .map(|site| Reading { site, ..Reading::default() })
+            webhook::points_to(caller.direction, route).await.map(|site| Reading { site, ..Reading::default() })
         }
     };
     read.unwrap_or_default()

@@ -6,10 +6,13 @@
 //! the receiver can compare between read and write: the standard event contains the value that was read (`before`) and
 //! the new one (`to`), and the receiver answers 409 or 412 if `before` is no longer current. Start reading at [`run`].
 
-use http::{Method, StatusCode};
+mod limit;
+pub(crate) mod read_back;
+
+use std::time::Duration;
+
 use serde_json::{Value, json};
-use understudy_clients::http::{Answer, Endpoint, MAX_ANSWER, Reach, shown, shown_call};
-use understudy_clients::text::brief;
+use understudy_clients::http::shown_call;
 use understudy_config::{ReadBack, RouteWebhook, Webhook};
 use understudy_core::SentUnread;
 use understudy_core::note::SENT;
@@ -17,7 +20,7 @@ use understudy_core::note::SENT;
 use crate::context::poller::Poller;
 use crate::hook::webhook::{self, WebhookError};
 use crate::route::backend::{Caller, End};
-use crate::{Context, Failed, Move, ReadContext, StepDone, StepError, TemplateVars};
+use crate::{Context, Move, ReadContext, StepDone, StepError, TemplateVars};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum RoutedTo {
@@ -26,43 +29,53 @@ enum RoutedTo {
     Source(String),
 }
 
-/// Switches `route` and reads it back. Safe to repeat: a route that already points to the standby site is not changed,
-/// and every attempt has the same idempotency key.
+/// A target with the request that reads it.
+struct Readable<'a> {
+    route: &'a RouteWebhook,
+    read: &'a ReadBack,
+    request: Webhook,
+}
+
+/// Switches `route`, and reads it back if it can be read. Safe to repeat: a route that already points to the standby site is not
+/// changed, and every attempt has the same idempotency key. It waits for as long as the provider asks, up to a limit.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if the value means neither site, the receiver refuses, or the outcome is unknown and can
 /// not be read.
 pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepError> {
-    let Some(read) = &route.read else { return run_unread(ctx, &route.call).await };
-    let before = match check(&ctx.direction(), &route.call, read).await? {
-        RoutedTo::Destination => {
-            return Ok(StepDone::with_detail(format!("{} points to {} already", name(&route.call), read.expect)));
+    let readable = Readable::of(route);
+    let calls = || readable.iter().map(|one| &one.request).chain([&route.call]);
+    calls().try_for_each(|call| limit::begin_attempt(ctx, call))?;
+    let mut waited = Duration::ZERO;
+    let mut was_sent = false;
+    loop {
+        for call in calls() {
+            limit::wait(ctx, call, &mut waited).await?;
         }
-        RoutedTo::Source(before) => before,
-    };
-    apply(ctx, &route.call, Some((&before, &read.expect))).await?;
-    await_done(ctx, &route.call, read).await?;
-    Ok(StepDone::with_detail(format!(
-        "{} pointed to {} and points to {} now",
-        name(&route.call),
-        brief(&before),
-        read.expect
-    )))
+        let result = match &readable {
+            Some(target) => target.switch(ctx, &mut was_sent).await,
+            None => run_unread(ctx, route).await,
+        };
+        if !matches!(result, Err(StepError::Transient { .. })) || calls().all(|call| limit::left(call).is_none()) {
+            return result;
+        }
+    }
 }
 
-/// The site to which it points; `None` means the settings do not say which value means the active one.
-pub(crate) async fn points_to(direction: &Move<'_>, call: &Webhook, read: &ReadBack) -> Result<Option<End>, StepError> {
-    Ok(match check(direction, call, read).await? {
+/// The site to which it points; `None` if it cannot be read, or the settings do not say which value means the active site.
+pub(crate) async fn points_to(direction: &Move<'_>, route: &RouteWebhook) -> Result<Option<End>, StepError> {
+    let Some(target) = Readable::of(route) else { return Ok(None) };
+    Ok(match target.check(Caller::outside_a_run(direction)).await? {
         RoutedTo::Destination => Some(End::To),
-        RoutedTo::Source(_) => read.before.as_ref().map(|_| End::From),
+        RoutedTo::Source(_) => target.read.before.as_ref().map(|_| End::From),
     })
 }
 
 /// Where it points now; `None` if nothing reads it.
 pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Result<Option<String>, StepError> {
-    let Some(read) = &route.read else { return Ok(None) };
-    match check(&ctx.takeover(), &route.call, read).await? {
-        RoutedTo::Source(value) => Ok(Some(format!("{} points to {}", name(&route.call), brief(&value)))),
+    let Some(target) = Readable::of(route) else { return Ok(None) };
+    match target.check(Caller::outside_a_run(&ctx.takeover())).await? {
+        RoutedTo::Source(value) => Ok(Some(format!("{} points to {}", name(&route.call), target.shown(&value)))),
         RoutedTo::Destination => Err(StepError::permanent(format!(
             "{} points to {} already, and not to {}",
             name(&route.call),
@@ -72,18 +85,18 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Re
     }
 }
 
-/// The answer to the switch must prove the result, by `expect` and `expect_json` of the call. A missing answer is never
-/// followed by a second switch: only an operator can check the result of the first one (S10).
-async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError> {
-    let attempt = ctx.input.attempt;
+/// A missing answer is never followed by a second switch: only an operator can check the result of the first one (S10).
+async fn run_unread(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepError> {
+    let (call, attempt) = (&route.call, ctx.input.attempt);
     let note = |what: SentUnread| async move { ctx.note(SENT, &what).await };
     if ctx.noted(SENT)?.is_some_and(|sent| sent.needs_operator(attempt)) {
         note(SentUnread::Notified { attempt }).await?;
         return Err(unread(ctx, call, "the daemon ended before it had the answer".into()));
     }
     note(SentUnread::UnderWay).await?;
-    match apply(ctx, call, None).await {
-        Ok(answer) => Ok(StepDone::with_detail(format!("switched by {}, which answered {answer}", name(call)))),
+    match apply(ctx, route, None).await {
+        Ok(answer) if answer.is_empty() => Ok(StepDone::with_detail(format!("{} has accepted the call", name(call)))),
+        Ok(answer) => Ok(StepDone::with_detail(format!("{} has answered {answer}", name(call)))),
         Err(error @ StepError::Unknown { .. }) => {
             note(SentUnread::Notified { attempt }).await?;
             Err(unread(ctx, call, Box::new(error)))
@@ -105,21 +118,75 @@ fn unread(ctx: &Context, call: &Webhook, why: Box<dyn std::error::Error + Send +
     StepError::permanent(what).because(why)
 }
 
-async fn check(direction: &Move<'_>, call: &Webhook, read: &ReadBack) -> Result<RoutedTo, StepError> {
-    let value = value_of(call, read).await?;
-    if same(&value, &read.expect) {
-        return Ok(RoutedTo::Destination);
+impl<'a> Readable<'a> {
+    fn of(route: &'a RouteWebhook) -> Option<Self> {
+        Some(Self { route, read: route.read.as_ref()?, request: route.read_request()? })
     }
-    match &read.before {
-        Some(before) if !same(&value, before) => Err(StepError::permanent(format!(
-            "{} points to {:?}, which is neither {} ({before:?}) nor {} ({:?}): correct `before` and `expect`, or the route",
-            name(call),
-            brief(&value),
-            direction.from.name(),
-            direction.to.name(),
-            read.expect
-        ))),
-        _ => Ok(RoutedTo::Source(value)),
+
+    /// - `was_sent`: whether the provider has taken the switch in this attempt, so that only the reading is left.
+    async fn switch(&self, ctx: &Context, was_sent: &mut bool) -> Result<StepDone, StepError> {
+        let direction = ctx.direction();
+        let caller = Caller { direction: &direction, input: Some(&ctx.input), before: None };
+        let (name, expect) = (name(&self.route.call), &self.read.expect);
+        let before = match self.check(caller).await? {
+            RoutedTo::Destination if *was_sent => {
+                return Ok(StepDone::with_detail(format!("{name} points to {expect} now")));
+            }
+            RoutedTo::Destination => return Ok(StepDone::with_detail(format!("{name} points to {expect} already"))),
+            RoutedTo::Source(before) => before,
+        };
+        if !*was_sent {
+            apply(ctx, self.route, Some(&before)).await?;
+            *was_sent = true;
+        }
+        self.await_done(ctx, caller).await?;
+        Ok(StepDone::with_detail(format!("{name} pointed to {} and points to {expect} now", self.shown(&before))))
+    }
+
+    async fn check(&self, caller: Caller<'_>) -> Result<RoutedTo, StepError> {
+        let Self { route, read, request } = self;
+        let value = read_back::value_of(request, read, &variables(caller, route, None)).await?;
+        if same(&value, &read.expect) {
+            return Ok(RoutedTo::Destination);
+        }
+        match &read.before {
+            Some(before) if !same(&value, before) => Err(StepError::permanent(format!(
+                "{} points to {:?}, which is neither {} ({before:?}) nor {} ({:?}): correct `before` and `expect`, or the route",
+                name(&route.call),
+                self.shown(&value),
+                caller.direction.from.name(),
+                caller.direction.to.name(),
+                read.expect
+            ))),
+            _ => Ok(RoutedTo::Source(value)),
+        }
+    }
+
+    /// Reads until the value means the standby site, for as long as the call itself may take.
+    async fn await_done(&self, ctx: &Context, caller: Caller<'_>) -> Result<(), StepError> {
+        let call = &self.route.call;
+        let mut poller = Poller::within(call.timeout.0);
+        loop {
+            let RoutedTo::Source(value) = self.check(caller).await? else { return Ok(()) };
+            let value = self.shown(&value);
+            ctx.gate.progress(format!("{} still points to {value}", name(call)));
+            if !poller.next().await {
+                return Err(StepError::unknown(format!(
+                    "{} took the switch and still points to {value} after {:?}",
+                    name(call),
+                    call.timeout.0
+                )));
+            }
+        }
+    }
+
+    /// A value for a message. One that the settings do not have may be a whole answer, with the secrets of the request.
+    fn shown(&self, value: &str) -> String {
+        if self.read.before.as_deref() == Some(value) {
+            value.to_owned()
+        } else {
+            webhook::excerpt(&self.request, value)
+        }
     }
 }
 
@@ -129,98 +196,41 @@ fn same(value: &str, wanted: &str) -> bool {
     value == wanted || as_json(value).is_some_and(|value| as_json(wanted) == Some(value))
 }
 
-/// Sends the switch, and returns the answer.
-///
-/// - `change`: the value that was read and the new one, if a read is configured.
-async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> Result<String, StepError> {
-    let (before, to) = change.unzip();
+/// - `read`: the value that was read, if one was.
+fn variables(caller: Caller<'_>, route: &RouteWebhook, read: Option<&str>) -> TemplateVars {
     let value = |value: Option<&str>| value.unwrap_or_default().to_owned();
-    let direction = ctx.direction();
-    let caller = Caller { direction: &direction, input: Some(&ctx.input), before: None };
-    let vars = TemplateVars { before: value(before), to: value(to), ..caller.variables() };
+    TemplateVars { before: value(read.or(route.old_value())), to: value(route.new_value()), ..caller.variables() }
+}
+
+/// Sends the switch, and returns the beginning of the answer.
+///
+/// - `read`: the value that was read, if a read is configured.
+async fn apply(ctx: &Context, route: &RouteWebhook, read: Option<&str>) -> Result<String, StepError> {
+    let (call, direction) = (&route.call, ctx.direction());
+    let vars = variables(Caller { direction: &direction, input: Some(&ctx.input), before: None }, route, read);
     let data = json!({
-        "run": vars.run, "step": vars.step, "epoch": ctx.input.epoch, "message": vars.message, "before": before, "to": to,
+        "run": vars.run, "step": vars.step, "epoch": ctx.input.epoch, "message": vars.message,
+        "before": read.or(route.old_value()), "to": route.new_value(),
     });
     let expired = |_| StepError::NoLease("no time is left for the switch: the lease ends, or verify is too old".into());
     let answer = webhook::write(call, &vars, data, ctx.gate.permit().await?).await.map_err(expired)?;
     let answer = answer.map_err(|error| {
+        limit::note(call, &error);
         let what = format!("failed to switch the route by {}", name(call));
         match error {
             // Nothing was changed, and the next attempt starts with a read.
-            WebhookError::Conflict { .. } if change.is_some() => StepError::transient(what).because(error),
+            WebhookError::Conflict { .. } if read.is_some() => StepError::transient(what).because(error),
             error => error.of_write(what),
         }
     })?;
-    Ok(match webhook::excerpt(call, &String::from_utf8_lossy(&answer)) {
-        empty if empty.is_empty() => "yes".into(),
-        answer => answer,
-    })
-}
-
-/// Reads until the value means the standby site, for as long as the call itself may take.
-async fn await_done(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<(), StepError> {
-    let mut poller = Poller::within(call.timeout.0);
-    loop {
-        let RoutedTo::Source(value) = check(&ctx.direction(), call, read).await? else { return Ok(()) };
-        ctx.gate.progress(format!("{} still points to {value}", name(call)));
-        if !poller.next().await {
-            return Err(StepError::unknown(format!(
-                "{} took the switch and still points to {value} after {:?}",
-                name(call),
-                call.timeout.0
-            )));
-        }
-    }
-}
-
-/// The current value of the route.
-async fn value_of(call: &Webhook, read: &ReadBack) -> Result<String, StepError> {
-    let what = || format!("failed to read the route at {}", shown(&read.url));
-    let reach = Reach::like(call, &read.url);
-    let endpoint = Endpoint::open(reach, call.timeout.0).map_err(|error| error.of_read(what()))?;
-    let mut request = endpoint.request(Method::GET);
-    // Only the server that receives the switch also receives its secrets.
-    if call.url.read().is_ok_and(|url| url.origin() == read.url.origin()) {
-        request = request.headers(webhook::own_headers(call).map_err(|error| error.of_read(what()))?);
-    }
-    let Answer { status, body, .. } =
-        endpoint.call(request, MAX_ANSWER).await.map_err(|error| error.of_read(what()))?;
-    match status {
-        StatusCode::OK => {}
-        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            return Err(StepError::permanent(format!("{}: it answered {status}", what())));
-        }
-        _ => return Err(StepError::transient(format!("{}: it answered {status}", what()))),
-    }
-    value_in(&body, read, what)
-}
-
-/// The value in the body of an answer.
-pub(crate) fn value_in(body: &[u8], read: &ReadBack, what: impl Fn() -> String) -> Result<String, StepError> {
-    let answer: Value = serde_json::from_slice(body).map_err(|source| StepError::transient(what()).because(source))?;
-    match select(&answer, &read.pointer) {
-        Some(Value::String(value)) => Ok(value.clone()),
-        Some(value) => Ok(value.to_string()),
-        None => Err(StepError::permanent(format!("{}: its answer has no {}", what(), read.pointer))),
-    }
-}
-
-/// Follows a JSON pointer, in which `KEY=TEXT,KEY=TEXT` in place of an index names the only item with those fields.
-fn select<'v>(answer: &'v Value, pointer: &str) -> Option<&'v Value> {
-    let step = |value: &'v Value, segment: &str| {
-        let Some(all) = value.as_array().filter(|_| segment.contains('=')) else {
-            return value.pointer(&format!("/{segment}"));
-        };
-        let has = |item: &Value, field: &str| field.split_once('=').is_some_and(|(key, text)| item[key] == text);
-        let mut found = all.iter().filter(|item| segment.split(',').all(|field| has(item, field)));
-        found.next().filter(|_| found.next().is_none())
-    };
-    answer.pointer(pointer).or_else(|| pointer.strip_prefix('/')?.split('/').try_fold(answer, step))
+    Ok(webhook::excerpt(call, &String::from_utf8_lossy(&answer)))
 }
 
 fn name(call: &Webhook) -> String {
     shown_call(&call.url)
 }
 
+#[cfg(test)]
+mod provider_tests;
 #[cfg(test)]
 mod tests;

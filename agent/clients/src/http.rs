@@ -5,6 +5,7 @@
 //! environment; each call has its own connection and a time limit. Secrets of the request are removed from the answer.
 //! Start reading at [`Endpoint`].
 
+pub mod probe;
 mod secrets;
 
 use std::net::SocketAddr;
@@ -105,7 +106,7 @@ impl<'a> Reach<'a> {
 /// Scheme, host and port of a URL, or where it is if it is a secret.
 pub fn shown_call(url: &CallUrl) -> String {
     match url {
-        CallUrl::Plain(url) => shown(url),
+        CallUrl::Plain(url) | CallUrl::Template(url, _) => shown(url),
         CallUrl::Secret(secret) => secret.to_string(),
     }
 }

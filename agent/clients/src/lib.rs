@@ -6,6 +6,7 @@
 
 pub mod clock;
 pub mod dns;
+pub mod document;
 pub mod expiry;
 pub mod files;
 pub mod fuzzing;

@@ -14,6 +14,7 @@ use crate::decide::route::{follow_route, read_route};
 use crate::decide::sites::read_sites;
 use crate::decide::standing_fence::{end_refence, keep_fenced};
 use crate::decide::{DecisionState, block, handle_command};
+use crate::detect::arrival::{read_public_name, watch_arrival};
 use crate::detect::checks::{apply_preflight, apply_warning, clear_resynced};
 use crate::detect::health::{read_account, read_health};
 use crate::detect::old_site::read_writers;
@@ -109,6 +110,7 @@ impl Pair<'_> {
                 Some(role) => follow_route(context, role),
                 None => {}
             },
+            Event::PublicNameRead { started_ms, reading, .. } => read_public_name(context, started_ms, reading),
             Event::Exported { version, .. } => apply_exports(context, version),
             Event::Tried { broken, risks, .. } => apply_preflight(context, broken, risks),
             Event::ImageRead { image, .. } => apply_image(context, image),
@@ -150,6 +152,7 @@ impl Pair<'_> {
         end_pause(&mut self.context);
         self.evaluate();
         clear_resynced(&mut self.context);
+        watch_arrival(&mut self.context);
         compare_copy(&mut self.context);
         record_history(&mut self.context);
         end_choice(&mut self.context);

@@ -3,10 +3,11 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
+use crate::detect::own_network::Watched;
 use crate::detect::readings::widen_clock_error;
 use crate::detect::{Effects, Facts, MIN_CLOCK_JUMP_MS, SelfCheckState};
 use crate::model::{
-    Command, DurablePair, Event, Now, PairId, PairName, PairPolicy, Policy, Record, Step, UNKNOWN_MS, Verdict,
+    Command, DurablePair, Event, Now, PairId, PairName, PairPolicy, Policy, Record, Site, Step, UNKNOWN_MS, Verdict,
 };
 use crate::pair::{Pair, PairState};
 
@@ -205,8 +206,21 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         mut event => event.pair_mut().copied().map(|pair| (pair, event)),
     };
     let all = one.is_none();
+    if all {
+        watch_own_network(policy, &mut state, now, &mut out);
+    }
     if all || unsettled || state.self_check.failure().is_some() {
+        let was_cut_off = state.self_check.is_cut_off();
         state.self_check.settle(policy, now, &mut out);
+        // A silence of every pair covers the alert of the self-check, and so its page.
+        if out.iter().any(|command| matches!(command, Command::Notify { .. }))
+            && state.pairs.iter().all(|pair| pair.durable.silence.is_some())
+        {
+            out.retain(|command| !matches!(command, Command::Notify { .. }));
+        }
+        if was_cut_off && state.self_check.failure().is_none() {
+            read_watched_anew(policy, &mut state, now, &mut out);
+        }
     }
     if out.iter().any(|command| matches!(command, Command::Journal(Record::SelfCheckFailure { why: Some(_) }))) {
         state.pairs.iter_mut().for_each(|pair| pair.durable.invalidate_recheck());
@@ -236,6 +250,27 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         out.retain(|command| !matches!(command, Command::Notify { .. }));
     }
     (state, out)
+}
+
+fn watch_own_network(policy: &Policy, state: &mut State, now: Now, out: &mut Vec<Command>) {
+    let pairs = policy.pairs.iter().zip(&state.pairs);
+    let pairs = pairs.map(|(rules, PairState { durable, watch, .. })| Watched { rules, durable, watch });
+    out.extend(
+        state.self_check.own_network.update(policy, pairs, now).into_iter().map(|pair| Command::ProbeNow { pair }),
+    );
+}
+
+/// What a watched service has shown while our own network failed says nothing about it. Each gets a new hold-down.
+fn read_watched_anew(policy: &Policy, state: &mut State, now: Now, out: &mut Vec<Command>) {
+    for ((pair, rules), PairState { watch, .. }) in ids(policy).zip(&policy.pairs).zip(&mut state.pairs) {
+        let is_up =
+            watch.seen.voters(rules, Site::Remote).all(|(_, signal)| signal.state.is_up() && signal.last.is_up());
+        if !is_up && rules.probes.iter().any(|probe| probe.host.is_some()) {
+            watch.forget_readings(rules, now);
+            watch.inputs.timers.clear();
+            out.push(Command::ProbeNow { pair });
+        }
+    }
 }
 
 fn ids(policy: &Policy) -> impl Iterator<Item = PairId> {

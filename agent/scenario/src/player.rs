@@ -446,6 +446,8 @@ impl<'a> Player<'a> {
                 Command::Journal(record) => self.append_record(record),
                 Command::ProbeNow { pair } => self.probe_now(pair.at()),
                 Command::OverlapProbes { pair } => self.overlap(pair.at()),
+                // Every switch of a scenario is read back.
+                Command::ReadPublicName { .. } => {}
                 Command::ReadWriters { pair, .. } => {
                     let writers = self.world.writers(pair.at(), &self.policy.pairs[pair.at()]);
                     self.soon(Event::WritersRead { pair, started_ms: self.boot_ms, writers }, AT_ONCE);

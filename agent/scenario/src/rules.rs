@@ -136,6 +136,7 @@ fn own_probe(written: &file::Probe) -> Result<ProbePolicy, String> {
         site,
         domain: values::domain(&written.domain)?,
         votes: !written.mirror,
+        host: None,
         uploads: false,
         period: written.period.map_or(PERIOD, |span| span.0),
         timeout: written.timeout.map_or(TIMEOUT, |span| span.0),

@@ -1,8 +1,9 @@
-//! `notify test`: a test message to every receiver.
+//! `notify test`: a test message to every receiver, and one heartbeat.
 
 use futures::future::join_all;
 use understudy_actions::notify;
-use understudy_config::{Loaded, Receiver};
+use understudy_clients::http::shown_call;
+use understudy_config::{Heartbeat, Loaded, Receiver};
 use understudy_words::text::Page;
 
 use super::outcome::{Exit, Failure, Outcome, print};
@@ -21,7 +22,7 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
             }
         }
     }
-    if receivers.is_empty() {
+    if receivers.is_empty() && config.heartbeat.is_none() {
         return Err(Failure::usage("nobody would be notified of an outage: add a receiver to `notify`"));
     }
     let public = config.listen.as_ref().and_then(|listen| listen.public_url.as_ref());
@@ -29,7 +30,8 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
         let link = public.map(|public| page_of(public, pair)).unwrap_or_default();
         send_test(&config.site, pair, link, n, notify)
     });
-    let told = join_all(told).await;
+    let (mut told, beat) = tokio::join!(join_all(told), join_all(config.heartbeat.iter().map(send_heartbeat)));
+    told.extend(beat);
     print(json, &told, |all| {
         let row = |one: &Delivery| {
             let state = if one.delivered { "ok" } else { "FAILED" };
@@ -51,6 +53,16 @@ struct Delivery {
     delivered: bool,
     /// Its answer, or the error.
     detail: String,
+}
+
+async fn send_heartbeat(heartbeat: &Heartbeat) -> Delivery {
+    let failure = notify::beat(heartbeat).await.err().map(|error| understudy_clients::text::chain(&error));
+    Delivery {
+        setting: "heartbeat".into(),
+        receiver: shown_call(&heartbeat.url),
+        delivered: failure.is_none(),
+        detail: failure.unwrap_or_else(|| "it has taken a heartbeat".into()),
+    }
 }
 
 async fn send_test(site: &str, pair: &str, link: String, n: usize, to: Receiver) -> Delivery {

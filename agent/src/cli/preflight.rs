@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use understudy_actions::exports::{in_use, may_read};
-use understudy_actions::{images_in_use, preflight};
+use understudy_actions::{images_in_use, notify, preflight};
 use understudy_clients::text::chain;
-use understudy_config::{CheckResult, Config, Key, Loaded, Pair, Severity};
+use understudy_config::{CheckResult, Config, Heartbeat, Key, Loaded, Pair, Severity};
 use understudy_core::{ProbeFault, Purpose, Reading, Reason, Site, SiteNames};
 use understudy_probes::{Probe, Shared};
 use understudy_words::text::{Page, no_such_pair, one_line, print_text};
@@ -78,6 +78,9 @@ pub(super) async fn check_pairs(
         results.extend(unusable.iter().map(|why| CheckResult::error(why.clone()).named("clusters")));
         all.push((pair, results));
     }
+    if let (Some(heartbeat), Some((_, results))) = (&config.heartbeat, all.first_mut()) {
+        results.push(of_heartbeat(heartbeat).await);
+    }
     let is_broken = all.iter().flat_map(|(_, results)| results).any(CheckResult::is_error);
     if !json {
         all.iter().for_each(|(pair, results)| print_text(&page(&pair.name, results)));
@@ -87,6 +90,15 @@ pub(super) async fn check_pairs(
         serde_json::json!({ "pair": pair.name, "proofs": results })
     });
     Ok((if is_broken { Exit::NotWell } else { Exit::Done }, pairs.collect()))
+}
+
+/// Only a real heartbeat shows whether its address is right.
+async fn of_heartbeat(heartbeat: &Heartbeat) -> CheckResult {
+    let found = match notify::beat(heartbeat).await {
+        Ok(()) => CheckResult::ok("its receiver has taken a heartbeat".into()),
+        Err(error) => CheckResult::warning(format!("nobody may notice a dead daemon: {}", chain(&error))),
+    };
+    found.named("heartbeat")
 }
 
 /// Gives the pairs the images that they have got by `understudy reprotect`.
@@ -107,7 +119,9 @@ pub(super) fn chosen<'c>(config: &'c Config, name: Option<&str>) -> Result<Vec<(
 }
 
 async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clients) -> Vec<CheckResult> {
-    let pair = in_use(&Arc::new(pair.clone()), &config.state.file).pair;
+    // The advice names only commands that the mode allows.
+    let pair = Pair { mode: Some(pair.effective_mode(config.mode)), ..pair.clone() };
+    let pair = in_use(&Arc::new(pair), &config.state.file).pair;
     let mut results = files::check(&pair, &Key::root(), std::env::var_os("PATH").as_deref());
     if results.is_empty() && pair.purpose() != Purpose::Watch {
         results.push(CheckResult::ok("all can be read and used".into()).named("files"));

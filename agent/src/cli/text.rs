@@ -20,6 +20,7 @@ pub use self::reading::reading_facts;
 pub use self::why::why_text;
 use crate::http::bodies::Status;
 use crate::i18n::{Language, is_idle, shown_state};
+use crate::process::heartbeat;
 use crate::replica::{ReplicaRole, ReplicaStatus};
 
 /// The most lines of `status` for one pair, without `--verbose`.
@@ -38,7 +39,10 @@ pub fn status_text(status: &Status, verbose: bool, language: Language) -> String
     let time = date_time(view.now.wall_ms);
     page.line(format!("{}  understudy {}  {time}{}", status.site, status.version, replica.unwrap_or_default()));
     if let Some(why) = &view.self_check_failure {
-        page.line(language.self_check_line(language.reported(why)));
+        page.line(match view.only_watches() {
+            true => language.watchdog_check_line(language.reported(why)),
+            false => language.self_check_line(language.reported(why)),
+        });
     }
     let checks: Vec<String> =
         view.self_checks.iter().map(|c| format!("{} {}", c.name, language.reported(&c.state.to_string()))).collect();
@@ -46,7 +50,10 @@ pub fn status_text(status: &Status, verbose: bool, language: Language) -> String
         page.line(language.self_checks_line(checks.join(", ")));
     }
     for (receiver, why) in &status.undelivered {
-        page.line(language.delivery_failed_line(receiver, language.reported(why)));
+        page.line(match receiver.as_str() {
+            heartbeat::RECEIVER => language.heartbeat_failed_line(language.reported(why)),
+            _ => language.delivery_failed_line(receiver, language.reported(why)),
+        });
     }
     for pair in &view.pairs {
         // The lines about the daemon take the place of the empty one, and then of the least important ones.

@@ -1,4 +1,5 @@
-//! Work that the core orders outside a run: recovery points, the comparison and repair of the copy, and the standing fence. Each is a task that reports its result as an event.
+//! Work that the core orders outside a run: recovery points, the comparison and repair of the copy, the standing fence, and the reading of the public name.
+//! Each is a task that reports its result as an event.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,6 +7,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use understudy_actions::recovery_point::{self, Taken};
+use understudy_actions::route::public_name;
 use understudy_actions::{Context, Gatekeeper, Permit, StepError, compare, exports, history, repair, standing_fence};
 use understudy_core::{
     CompareInput, Comparison, Event, HistoryInput, ImageName, PairId, RecoveryPoint, RoundResult, RunId, Step,
@@ -115,6 +117,15 @@ impl Background {
             let started_ms = clock::now().boot_ms;
             let writers = standing_fence::read(&this.resources.context(), answers).await;
             Event::WritersRead { pair: this.pair, started_ms, writers }
+        });
+    }
+
+    /// Asks the public name, and reports by [`Event::PublicNameRead`].
+    pub fn read_public_name(self) {
+        self.spawn("reading of the public name", async move |this| {
+            let started_ms = clock::now().boot_ms;
+            let reading = public_name::read(&this.resources.pair).await;
+            Event::PublicNameRead { pair: this.pair, started_ms, reading }
         });
     }
 

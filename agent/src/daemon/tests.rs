@@ -501,7 +501,7 @@ notify: [{{ command: [/usr/bin/tee, {pipe:?}] }}]"
 
     async fn run(&self, metrics: Arc<Metrics>, watcher: Watcher) -> Running {
         let (mut daemon, asks) = self.open(metrics, watcher).await;
-        daemon.heartbeat = HeartbeatTask::of_a_loop_that_turns_within(STILL_HERE);
+        daemon.heartbeat = HeartbeatTask::of_a_loop_that_turns_within(STILL_HERE, Arc::default());
         let (reload, stop) = (daemon.start.reload.clone(), daemon.start.stop.clone());
         Running { asks, reload, stop, daemon: tokio::spawn(daemon.run()) }
     }

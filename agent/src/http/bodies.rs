@@ -17,7 +17,7 @@ pub struct Status {
     pub view: View,
     /// How far running steps are, in their own words, by pair and step.
     pub progress: BTreeMap<PairName, BTreeMap<Step, String>>,
-    /// Receivers that did not take the last page, approval request or other notice, and why.
+    /// Receivers that did not take the last page, approval request or other notice, and why. That of the heartbeat is `heartbeat`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub undelivered: BTreeMap<String, String>,
     /// By pair: which exported objects a failover would use, where the daemon exports them.

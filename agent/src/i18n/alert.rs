@@ -36,6 +36,7 @@ messages! {
     alert_login(site): "Nexus at {site} refuses the daemon's user", "{site} 的 Nexus 拒绝守护进程的用户登录";
     alert_repository(site): "Nexus at {site} lacks the repository for the canaries", "{site} 的 Nexus 缺少存放测试文件的仓库";
     alert_route(site): "the route does not point to the active site {site}", "路由没有指向主用站点 {site}";
+    alert_no_arrival(site): "the switch was sent, but users do not arrive at {site}", "切换请求已发送，但用户没有到达 {site}";
     alert_probe(probe): "probe {probe} has found a problem that will cause an outage", "探测 {probe} 发现了即将导致故障的问题";
     alert_cancelled: "a run was cancelled", "一次运行已被取消";
     alert_attention: "something has changed that needs attention", "有一项变化需要关注";
@@ -92,6 +93,7 @@ fn headline(alert: &Alert, language: Language) -> String {
         Problem::RefusedLogin => language.alert_login(site),
         Problem::MissingRepository => language.alert_repository(site),
         Problem::RouteMismatch => language.alert_route(site),
+        Problem::PublicNameFails | Problem::PublicNameElsewhere => language.alert_no_arrival(site),
         Problem::ProbeWarning => language.alert_probe(&alert.subject),
         Problem::CancelledRun => language.alert_cancelled().into(),
         Problem::Attention => language.alert_attention().into(),

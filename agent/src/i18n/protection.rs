@@ -45,6 +45,8 @@ messages! {
     on_clone(here, there): "Users work at {here}, on a clone that is not copied to {there}: there is no standby.", "用户正在使用 {here} 的克隆卷，数据未复制到 {there}：没有备用站点。";
     not_replicated(there, pair): "The service has moved here. There is no standby: {there} has no current copy. Once it is up, run “understudy reprotect {pair}” with the daemon there.", "服务已迁移到本站点。没有备用站点：{there} 没有最新的副本。该站点恢复后，请在其守护进程上执行 “understudy reprotect {pair}”。";
     rerouted(here, there): "Traffic is routed to {here}, and no failover leads back to {there}.", "流量已切换到 {here}，不会自动切回 {there}。";
+    public_name_fails(site): "Users are not served: {site} works, but the public name does not.", "用户无法使用服务：{site} 运行正常，但公共域名无法访问。";
+    switch_unconfirmed(site): "The switch to {site} was sent, not confirmed: nothing has shown yet that users arrive there.", "切换到 {site} 的请求已发送，但未得到确认：尚无证据表明用户已到达该站点。";
     standby_down(site): "{site} does not answer, and cannot take over.", "{site} 没有应答，无法接管。";
     judged_by_peer(here, there): "{here} is active. The daemon at {there} reports whether that site can take over.", "{here} 是主用站点。{there} 能否接管，请查看该站点的守护进程。";
     observe_only: "The mode is observe, so no failover starts. Set “mode: confirm” and reload.", "当前为 observe 模式，不会启动故障切换。请设置 “mode: confirm” 并重新加载。";
@@ -203,6 +205,8 @@ impl Language {
             Concern::Running { kind, .. } => self.is_running(self.run_kind(*kind, remote, local)),
             Concern::OnClone => self.on_clone(local, remote),
             Concern::NotReplicated => self.not_replicated(remote, &pair.name),
+            Concern::PublicNameFails => self.public_name_fails(site_name(pair, active, self)),
+            Concern::SwitchUnconfirmed => self.switch_unconfirmed(site_name(pair, active, self)),
             Concern::Rerouted => self.rerouted(local, remote),
             Concern::StandbyDown => self.standby_down(site_name(pair, active.other(), self)),
             Concern::JudgedByPeer => self.judged_by_peer(local, remote),

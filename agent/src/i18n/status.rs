@@ -9,6 +9,8 @@ messages! {
     replica_is_isolated(name): "  ISOLATED: replica {name} cannot reach the standby's API server. It alerts, and cannot act", "  已断开：副本 {name} 无法访问备用站点的 API 服务器。它会告警，但不能执行操作";
     self_check_line(why): "SELF-CHECK FAILED, failover suspended: {why}", "自检失败，故障切换已暂停：{why}";
     self_checks_line(checks): "self-checks: {checks}", "自检：{checks}";
+    watchdog_check_line(why): "SELF-CHECK FAILED, no service is judged: {why}", "自检失败，不对任何服务作判断：{why}";
+    heartbeat_failed_line(why): "HEARTBEAT FAILED, so nobody may notice a dead daemon: {why}. `understudy notify test` tries it", "心跳发送失败，守护进程停止时可能无人察觉：{why}。可用 `understudy notify test` 测试";
     delivery_failed_line(receiver, why): "DELIVERY FAILED: {receiver} did not take the last message: {why}. `understudy notify test` tries it", "发送失败：{receiver} 未接收最后一条消息：{why}。可用 `understudy notify test` 测试";
     probe_columns: "probe|site|domain|state|for|last read|took|", "探测|站点|故障域|状态|持续|最近读取|用时|";
     with_epoch(epoch): ", epoch {epoch}", "，纪元 {epoch}";

@@ -16,6 +16,17 @@ messages! {
     // The overview.
     counts(all, troubled): "{troubled} of {all} need attention", "{all} 项中有 {troubled} 项需要关注";
     all_well: "No problems", "一切正常";
+    filter_label: "Filter by name or URL", "按名称或 URL 筛选";
+    show_all(count): "All ({count})", "全部（{count}）";
+    show_problems(count): "Need attention ({count})", "需要关注（{count}）";
+    nothing_matches: "Nothing matches this filter.", "没有符合筛选条件的项目。";
+    previous_page: "Previous", "上一页";
+    next_page: "Next", "下一页";
+    page_of(page, pages): "Page {page} of {pages}", "第 {page} 页，共 {pages} 页";
+    from_to(least, most): "{least} to {most}", "{least} 至 {most}";
+    results_up(up, all): "{up} of the last {all} probes were Up", "最近 {all} 次探测中有 {up} 次正常";
+    watchdog_check_failed: "Self-check failed: no service is judged.", "自检失败：不对任何服务作判断。";
+    heartbeat_failed: "The heartbeat is not delivered, so nobody may notice a dead daemon", "心跳无法送达，守护进程停止时可能无人察觉";
     review: "Review and answer", "查看并答复";
     self_check_failed: "Self-check failed: failover is suspended.", "自检失败：故障切换已暂停。";
     undelivered(receiver): "Notifications are not delivered to {receiver}", "通知无法送达 {receiver}";

@@ -41,6 +41,8 @@ const READINESS_TOGETHER: u32 = 20;
 const FIRST_TRIAL: Duration = Duration::from_secs(60);
 /// A probe with a longer period, such as that of a certificate, is also read at the start: its grid may begin an hour later.
 const SELDOM: Duration = Duration::from_secs(60);
+/// The same for a watched service, whose state people look at right after a start.
+const SELDOM_IF_WATCHED: Duration = Duration::from_secs(15);
 
 /// Everything that runs beside the loop for the pairs as configured.
 pub struct Monitor {
@@ -283,7 +285,7 @@ impl Monitor {
             {
                 watch.quorum.push(n);
             }
-            if rules.probes[n].period > SELDOM {
+            if rules.probes[n].period > if rules.plan.purpose == Purpose::Watch { SELDOM_IF_WATCHED } else { SELDOM } {
                 let slot = slot.clone();
                 self.after(READINESS_APART * id.0, "probe", async move { slot.now.notify_one() });
             }

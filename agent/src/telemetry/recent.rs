@@ -1,6 +1,6 @@
-//! The last minutes of readings of each probe, for the charts of the web UI.
+//! The last minutes of readings of each probe, and its last results, for the charts of the web UI.
 //!
-//! The probes' tasks write here directly. It takes 264 bytes of memory for each probe that was configured since the start. Start
+//! The probes' tasks write here directly. It takes 744 bytes of memory for each probe that was configured since the start. Start
 //! reading at [`Recent::take`].
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,6 +14,20 @@ pub const INTERVAL_MS: u64 = 5_000;
 pub const INTERVALS: usize = 60;
 /// A reading counts for so many intervals, if no other one follows: some probes read twice a minute.
 const STANDS: usize = 12;
+
+/// Results that are kept, however seldom a probe reads.
+pub const RESULTS: usize = 30;
+
+/// The result of one reading.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PastResult {
+    /// When it began, in milliseconds of `Now::boot_ms`.
+    pub started_ms: u64,
+    /// How long it took.
+    pub latency_ms: u32,
+    /// What it counts as.
+    pub reading: Reading,
+}
 
 /// The worst reading of an interval; the worst is the last of these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,6 +67,8 @@ struct Ring {
     /// The interval of the last reading, counted from the start of the machine.
     last: u64,
     marks: Trace,
+    /// The newest is the last.
+    results: [Option<PastResult>; RESULTS],
 }
 
 impl Recent {
@@ -62,10 +78,21 @@ impl Recent {
         let rings = pairs.entry(pair.clone()).or_default();
         let interval = seen.started_ms / INTERVAL_MS;
         let at = rings.iter().position(|ring| ring.probe == *probe).unwrap_or_else(|| {
-            rings.push(Ring { probe: probe.clone(), last: interval, marks: NOTHING });
+            rings.push(Ring { probe: probe.clone(), last: interval, marks: NOTHING, results: [None; RESULTS] });
             rings.len() - 1
         });
-        rings[at].take(interval, Mark::of(answer, seen.latency_ms));
+        let ring = &mut rings[at];
+        ring.take(interval, Mark::of(answer, seen.latency_ms));
+        ring.results.rotate_left(1);
+        ring.results[RESULTS - 1] =
+            Some(PastResult { started_ms: seen.started_ms, latency_ms: seen.latency_ms, reading: answer });
+    }
+
+    /// The last results of one probe, oldest first.
+    pub fn results(&self, pair: &str, probe: &str) -> Vec<PastResult> {
+        let pairs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let ring = pairs.get(pair).into_iter().flatten().find(|ring| *ring.probe == *probe);
+        ring.into_iter().flat_map(|ring| ring.results).flatten().collect()
     }
 
     /// The traces of a pair's probes, by their names.
@@ -158,6 +185,6 @@ mod tests {
 
     #[test]
     fn a_probe_takes_as_much_memory_as_is_said() {
-        assert_eq!(size_of::<Ring>(), 264);
+        assert_eq!(size_of::<Ring>(), 744);
     }
 }

@@ -193,6 +193,9 @@ fn probe_files(files: &mut Files, kind: &ProbeKind, at: &Key) {
         ProbeKind::Http(http) => {
             certificates(files, &http.ca, &at);
             http.password.iter().for_each(|password| secret(files, password, &at.key("password")));
+            for (name, reference) in &http.secret_headers {
+                secret(files, reference, &at.key("secret_headers").key(name));
+            }
         }
         ProbeKind::Ceph(ceph) => {
             // In a pod, `rbd` reads the file of that pod.
@@ -220,6 +223,7 @@ fn hook(files: &mut Files, hook: &Hook, at: &Key) {
 
 fn webhook(files: &mut Files, call: &Webhook, at: &Key) {
     certificates(files, &call.ca, at);
+    call.password.iter().for_each(|password| secret(files, password, &at.key("password")));
     call.secret.iter().for_each(|reference| signing_secret(files, reference, &at.key("secret")));
     for (name, reference) in &call.secret_headers {
         secret(files, reference, &at.key("secret_headers").key(name));

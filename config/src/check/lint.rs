@@ -1,6 +1,6 @@
 //! The state that all checks of the settings share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use understudy_core::Purpose;
 
@@ -128,6 +128,9 @@ impl<'a> Lint<'a> {
 
     pub(super) fn sorted(mut self) -> Vec<CheckResult> {
         self.found.sort_by_key(|(position, finding)| (finding.severity, *position));
+        // A key of the short form is checked in each of its copies.
+        let mut seen = BTreeSet::new();
+        self.found.retain(|(position, finding)| seen.insert((*position, finding.to_string())));
         self.found.into_iter().map(|(_, finding)| finding).collect()
     }
 }

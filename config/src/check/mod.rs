@@ -5,6 +5,7 @@
 
 mod address;
 mod files;
+mod http_probe;
 mod lint;
 mod listen;
 mod notify;
@@ -18,6 +19,7 @@ mod route;
 mod storage;
 mod trust;
 mod url;
+mod variables;
 mod webhook;
 mod witness;
 
@@ -28,7 +30,6 @@ use lint::Lint;
 
 pub use files::check_failover_files;
 pub use result::{CheckResult, Location, Severity};
-pub use webhook::BODY_VARIABLES;
 pub(crate) use webhook::is_secret_header;
 
 /// Everything that is wrong with `loaded`, errors first, each in the order of the file.
@@ -75,6 +76,14 @@ fn settings(lint: &mut Lint<'_>) {
         }
         plan::check(lint, pair, &at);
         route::check(lint, pair, &at);
+    }
+    let sites = Key::root().key("sites");
+    if lint.loaded.written.get(&sites).is_some() && lint.moved().next().is_none() {
+        lint.warn(
+            &sites,
+            "every pair is only watched, so nothing ever moves to the other site",
+            "add a route to a pair, or remove sites",
+        );
     }
     url::check_derived_names(lint);
     reach::check(lint);

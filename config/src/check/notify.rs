@@ -56,6 +56,9 @@ fn check_alertmanager(lint: &mut Lint<'_>, alertmanager: &Alertmanager, at: &Key
         let remedy = "write it below secret_headers, as file:PATH or env:NAME";
         lint.error(&at.key("headers").key(name), "a secret is written in clear text", remedy);
     }
+    for (name, _) in keys.headers.iter().filter(|(_, value)| value.contains("{{secret:")) {
+        lint.error(&at.key("headers").key(name), "an Alertmanager has no variables", "write it below secret_headers");
+    }
     for name in keys.labels.keys() {
         let (at, fits) = (at.key("labels").key(name), |c: char| c.is_ascii_alphanumeric() || c == '_');
         if Alertmanager::OWN_LABELS.contains(&name.as_str()) {

@@ -99,6 +99,12 @@ fn check_probe(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
         }
     }
     check_kind(lint, &probe.kind, at);
+    if let ProbeKind::Http(http) = &probe.kind
+        && let Some(most) = http.max_response_time.filter(|most| *most > probe.timeout)
+    {
+        let message = format!("the probe gives up after {}, so that an answer may never take {most}", probe.timeout);
+        lint.error(&at.key("http").key("max_response_time"), message, "write less, or a longer timeout and period");
+    }
     check_nexus(lint, pair, probe, at);
     check_mirror(lint, pair, probe, at);
 }
@@ -155,21 +161,7 @@ fn check_kind(lint: &mut Lint<'_>, kind: &ProbeKind, at: &Key) {
             let message = format!("{:?} is not an address", tcp.address);
             lint.error(&at.key("address"), message, "write HOST:PORT, an IPv6 address in brackets");
         }
-        ProbeKind::Http(http) => {
-            let remedy = "remove it, and write user: NAME and password: file:PATH beside url";
-            super::url::check_with_login(lint, &http.url, &at.key("url"), remedy);
-            super::url::check_login(lint, http.user.as_ref(), http.password.as_ref(), &at);
-            if let Some(proxy) = &http.proxy {
-                super::webhook::check_proxy(lint, proxy, &at.key("proxy"));
-                if proxy.scheme() == "https" {
-                    lint.error(&at.key("proxy"), "a probe cannot speak TLS to its proxy", "write http://HOST:PORT");
-                }
-                if http.connect_to.is_some() {
-                    let message = "a proxy resolves the name itself, so it may reach the other site";
-                    lint.error(&at.key("proxy"), message, "remove the proxy, or probe a name of this one site");
-                }
-            }
-        }
+        ProbeKind::Http(http) => super::http_probe::check(lint, http, &at),
         ProbeKind::Exec(exec) if exec.command.is_empty() => {
             lint.error(&at.key("command"), "there is no program", "write [PROGRAM, ARGUMENT, …]");
         }

@@ -24,6 +24,9 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     if let Some(heartbeat) = &lint.config().heartbeat {
         let key = root.key("heartbeat").key("url");
         super::webhook::check_call_url(lint, &heartbeat.url, &key);
+        if let crate::CallUrl::Template(_, text) = &heartbeat.url {
+            super::variables::refuse(lint, text, &key);
+        }
         needed(lint, &of_active, Address::of_call(&heartbeat.url), &key, "the receiver of the heartbeat");
     }
     if let Some(endpoint) = &lint.config().telemetry.otlp_endpoint {
@@ -225,7 +228,7 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
             RouteTarget::Webhook(webhook) => {
                 need(Address::of_call(&webhook.call.url), at.key("url"), "the receiver of the route webhook");
                 need(proxy(&webhook.call.proxy), at.key("proxy"), "the proxy to the route webhook");
-                let read = webhook.read.as_ref().and_then(|read| Address::of_url(&read.url));
+                let read = webhook.read.as_ref().and_then(|read| Address::of_call(&read.url));
                 need(read, at.key("read").key("url"), "the URL that reads the route back");
             }
             RouteTarget::DnsUpdate(update) => need(Some(update.server.into()), at.key("server"), "the DNS server"),

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use super::lint::{Lint, dns_updates, targets};
 use super::plan::LAST_CALL;
+use super::variables::{self, Caller};
 use super::webhook;
-use crate::{DnsUpdate, Key, Pair, RouteCheck, RouteTarget, RouteWebhook, Span, Switch};
+use crate::{CallUrl, DnsUpdate, Key, Pair, RouteCheck, RouteTarget, RouteWebhook, Span, Switch, template};
 
 /// Caches may keep the old address for the life of the old record.
 const LONG_TTL: Duration = Duration::from_secs(300);
@@ -19,6 +20,9 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
             format!("nothing sends users to {}", lint.standby()),
             "add a webhook, a dns_update or a switch",
         );
+    }
+    if let Some(request) = &pair.verify.http {
+        super::http_probe::check_options(lint, request, &at.key("verify").key("http"));
     }
     for (target, at) in targets(pair, at) {
         match target {
@@ -67,25 +71,49 @@ fn check_cluster(lint: &mut Lint<'_>, switch: &Switch, at: &Key) {
 }
 
 fn check_webhook(lint: &mut Lint<'_>, target: &RouteWebhook, at: &Key) {
-    webhook::check(lint, &target.call, at);
-    if target.call.secret.is_none() && target.call.secret_headers.is_empty() {
+    let call = &target.call;
+    webhook::check_call(lint, call, Caller::Route(target), at);
+    webhook::check_clear_secrets(lint, call, at);
+    let has_login =
+        call.password.is_some() || !call.secret_headers.is_empty() || matches!(call.url, CallUrl::Secret(_));
+    if call.secret.is_none() && !has_login && !call.uses(|name| name.starts_with(template::SECRET)) {
         let message = "the receiver cannot verify who sends the request";
         lint.warn(&at.key("secret"), message, "add secret: file:PATH, and check the signature there");
     }
-    match &target.read {
-        Some(read) => {
-            webhook::check_url(lint, &read.url, &at.key("read").key("url"));
-            webhook::check_pointer(lint, &read.pointer, &at.key("read").key("pointer"));
-            if read.before.as_ref() == Some(&read.expect) {
-                let message = format!("the same value means {} and {}", lint.active(), lint.standby());
-                lint.error(&at.key("read").key("before"), message, format!("write the value of {}", lint.active()));
-            }
+    for (key, value) in [("from", &target.from), ("to", &target.to)] {
+        value.iter().for_each(|value| variables::refuse(lint, value, &at.key(key)));
+        // Providers of dynamic DNS take an empty address as that of the caller.
+        if value.as_deref().is_some_and(|value| value.trim().is_empty()) {
+            lint.error(&at.key(key), "the value is empty", "write the address or the name that means the site");
         }
-        None => {
-            let counts = if target.call.expect_json.is_none() { "any 2xx counts as done, and " } else { "" };
-            let message = format!("the switch is not read back, so that {counts}a lost answer needs an operator");
-            lint.warn(&at.key("read"), message, "add read");
-        }
+    }
+    let the_same = format!("the same value means {} and {}", lint.active(), lint.standby());
+    let remedy = format!("write the value of {}", lint.active());
+    if target.from.is_some() && target.from.as_deref() == target.new_value() {
+        return lint.error(&at.key("from"), the_same, remedy);
+    }
+    let Some(read) = &target.read else {
+        let is_judged = call.judges_body();
+        let counts = if is_judged { "" } else { "any 2xx counts as accepted, and " };
+        let message = format!("the switch is not read back, so that {counts}a lost answer needs an operator");
+        let remedy =
+            if is_judged { "add read, if the provider has a call for it" } else { "add read, or else expect_text" };
+        return lint.warn(&at.key("read"), message, remedy);
+    };
+    let at = &at.key("read");
+    webhook::check_request(lint, &read.request(call), Caller::Route(target), at);
+    webhook::check_clear_secrets(lint, &read.request(call), at);
+    read.pointer.iter().for_each(|pointer| webhook::check_pointer(lint, pointer, &at.key("pointer")));
+    read.pattern.iter().for_each(|pattern| webhook::check_pattern(lint, pattern, &at.key("pattern")));
+    let texts = [("pointer", read.pointer.as_ref()), ("before", read.before.as_ref()), ("expect", Some(&read.expect))];
+    for (key, text) in texts {
+        text.iter().for_each(|text| variables::refuse(lint, text, &at.key(key)));
+    }
+    if read.pointer.is_some() && read.pattern.is_some() {
+        lint.error(&at.key("pattern"), "pointer and pattern both find the value", "keep one of the two");
+    }
+    if read.before.as_ref() == Some(&read.expect) {
+        lint.error(&at.key("before"), the_same, remedy);
     }
 }
 

@@ -1,67 +1,108 @@
-//! Checks webhooks: URL, method, headers, and the variables in the body.
+//! Checks webhooks: URL, method, headers, body and the expected answer. `variables.rs` checks their variables.
+
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
 use super::address::Address;
 use super::lint::Lint;
-use crate::{Key, Webhook};
-
-/// Every variable that the texts of a webhook's body may use; a notice also has `link`.
-pub const BODY_VARIABLES: [&str; 10] =
-    ["pair", "site", "run", "step", "epoch", "key", "event", "message", "before", "to"];
-
-/// The link to the web UI, which only notices have.
-const OF_NOTICES: &str = "link";
-
-/// The prefix of a variable that names one of the webhook's `secrets`.
-const SECRET: &str = "secret:";
+use super::variables::{self, Caller};
+use crate::{CallUrl, Key, SecretRef, Webhook, template};
 
 const METHODS: [&str; 5] = ["POST", "PUT", "PATCH", "GET", "DELETE"];
 
 /// Headers whose values are always secrets.
 const SECRET_HEADERS: [&str; 4] = ["authorization", "proxy-authorization", "cookie", "x-api-key"];
 
+/// A parameter whose name ends with one of these is usually a secret.
+const SECRET_PARAMETERS: [&str; 4] = ["token", "key", "password", "secret"];
+
 pub(crate) fn is_secret_header(name: &str) -> bool {
     SECRET_HEADERS.contains(&name.to_ascii_lowercase().as_str())
 }
 
+/// Checks the webhook of a hook.
 pub(super) fn check(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
-    check_call(lint, webhook, at, &BODY_VARIABLES);
+    check_call(lint, webhook, Caller::Hook, at);
 }
 
 /// Checks a webhook that receives notices.
 pub(super) fn check_of_notices(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
-    check_call(lint, webhook, at, &[&BODY_VARIABLES[..], &[OF_NOTICES]].concat());
+    check_call(lint, webhook, Caller::Notice, at);
 }
 
-fn check_call(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key, variables: &[&str]) {
-    check_call_url(lint, &webhook.url, &at.key("url"));
-    if !METHODS.contains(&webhook.method.as_str()) {
-        let message = format!("{:?} is not a known method", webhook.method);
-        lint.error(&at.key("method"), message, format!("write one of {}", METHODS.join(", ")));
-    }
+pub(super) fn check_call(lint: &mut Lint<'_>, webhook: &Webhook, caller: Caller<'_>, at: &Key) {
+    check_request(lint, webhook, caller, at);
+    super::url::check_login(lint, webhook.user.as_ref(), webhook.password.as_ref(), at);
     webhook.proxy.iter().for_each(|proxy| check_proxy(lint, proxy, &at.key("proxy")));
     lint.more_than_zero(&at.key("timeout"), webhook.timeout);
-    check_headers(lint, webhook, at);
-    if let Some(body) = &webhook.body {
-        let is_known = |name: &str| match name.strip_prefix(SECRET) {
-            Some(secret) => webhook.secrets.contains_key(secret),
-            None => variables.contains(&name),
-        };
-        for name in unknown_variables(body, &is_known) {
-            let message = format!("{{{{{name}}}}} is not a variable of a body");
-            let remedy = match name.strip_prefix(SECRET) {
-                Some(secret) => format!("add secrets: {{ {secret}: 'file:PATH' }} beside the body"),
-                None => format!("write one of {}", variables.join(", ")),
-            };
-            lint.error(&at.key("body"), message, remedy);
-        }
-    }
     for (status, at) in at.key("expect").each(&webhook.expect).filter(|(status, _)| !(100..600).contains(*status)) {
         lint.error(&at, format!("{status} is not a status of HTTP"), "write a number from 100 to 599");
     }
-    if let Some(expect) = &webhook.expect_json {
-        check_pointer(lint, &expect.pointer, &at.key("expect_json").key("pointer"));
+    for (key, expected) in [("expect_json", &webhook.expect_json), ("expect_xml", &webhook.expect_xml)] {
+        expected.iter().for_each(|expected| check_pointer(lint, &expected.pointer, &at.key(key).key("pointer")));
+    }
+    if let Some(Ok(pattern)) = webhook.expect_text.as_ref().map(|text| template::fill(text, |_| Some("x".into()))) {
+        check_pattern(lint, &pattern, &at.key("expect_text"));
+    }
+}
+
+/// The part of [`check_call`] that also holds for the request that reads a route back.
+pub(super) fn check_request(lint: &mut Lint<'_>, webhook: &Webhook, caller: Caller<'_>, at: &Key) {
+    check_call_url(lint, &webhook.url, &at.key("url"));
+    check_method(lint, &webhook.method, &METHODS, &at.key("method"));
+    check_headers(lint, &webhook.headers, &webhook.secret_headers, at);
+    variables::check(lint, webhook, caller, at);
+    let bodies = [("body", webhook.body.is_some()), ("form", webhook.form.is_some()), ("text", webhook.text.is_some())];
+    if let [(first, _), (second, _), ..] = bodies.into_iter().filter(|(_, is_set)| *is_set).collect::<Vec<_>>()[..] {
+        lint.error(&at.key(second), format!("{first} and {second} are both the body"), "keep one of the two");
+    }
+    let is_field = |value: &Value| !value.is_object() && !value.is_array();
+    for (name, value) in webhook.form.iter().flatten() {
+        if !value.as_array().map_or(is_field(value), |items| items.iter().all(is_field)) {
+            let remedy = "write a single value or a list of values, and a variable in quotes";
+            lint.error(&at.key("form").key(name), "a form has no nested fields", remedy);
+        }
+    }
+    let is_plain_http = webhook.url.read().is_ok_and(|url| url.scheme() == "http");
+    let is_open = is_plain_http && !Address::of_call(&webhook.url).is_some_and(|address| address.is_loopback());
+    if is_open && (!webhook.secret_headers.is_empty() || webhook.password.is_some()) {
+        lint.warn(&at.key("url"), "secret headers cross the network in clear text", "write https");
+    }
+}
+
+pub(super) fn check_method(lint: &mut Lint<'_>, method: &str, known: &[&str], at: &Key) {
+    if !known.contains(&method) {
+        lint.error(at, format!("{method:?} is not a known method"), format!("write one of {}", known.join(", ")));
+    }
+}
+
+pub(super) fn check_pattern(lint: &mut Lint<'_>, pattern: &str, at: &Key) {
+    if let Err(error) = regex::Regex::new(pattern) {
+        let error = error.to_string();
+        let why = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
+        lint.error(
+            at,
+            format!("this is not a regular expression: {why}"),
+            "write \\ before a character that is meant as it is",
+        );
+    }
+}
+
+/// A secret in the settings file gets into its backups, and into the output of `check --explain`.
+pub(super) fn check_clear_secrets(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
+    let query = match &webhook.url {
+        CallUrl::Plain(url) | CallUrl::Template(url, _) => url.query_pairs().into_owned().collect(),
+        CallUrl::Secret(_) => Vec::new(),
+    };
+    let of_query = query.iter().map(|(name, value)| (name, value.as_str(), at.key("url")));
+    let fields = webhook.form.iter().flatten();
+    let of_form = fields.filter_map(|(name, value)| Some((name, value.as_str()?, at.key("form").key(name))));
+    for (name, _, at) in of_query.chain(of_form).filter(|(_, value, _)| !value.is_empty() && !value.contains("{{")) {
+        if SECRET_PARAMETERS.iter().any(|word| name.to_lowercase().ends_with(word)) {
+            let remedy = "write {{secret:NAME}} as its value, and add secrets: { NAME: 'file:PATH' }";
+            lint.warn(&at, format!("the parameter {name} looks like a secret in clear text"), remedy);
+        }
     }
 }
 
@@ -74,11 +115,17 @@ pub(super) fn check_proxy(lint: &mut Lint<'_>, proxy: &url::Url, at: &Key) {
     }
 }
 
-fn check_headers(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
-    for (name, value) in &webhook.headers {
+pub(super) fn check_headers(
+    lint: &mut Lint<'_>,
+    headers: &BTreeMap<String, String>,
+    secret_headers: &BTreeMap<String, SecretRef>,
+    at: &Key,
+) {
+    for (name, value) in headers {
         let at = at.key("headers").key(name);
         check_header_name(lint, name, &at);
-        if is_secret_header(name) {
+        let names = template::variables(value).unwrap_or_default();
+        if is_secret_header(name) && !names.iter().any(|name| name.starts_with(template::SECRET)) {
             lint.error(
                 &at,
                 "a secret is written in clear text",
@@ -89,13 +136,8 @@ fn check_headers(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
             lint.error(&at, "its value holds a control character", "write one line");
         }
     }
-    for name in webhook.secret_headers.keys() {
+    for name in secret_headers.keys() {
         check_header_name(lint, name, &at.key("secret_headers").key(name));
-    }
-    let is_plain_http = webhook.url.read().is_ok_and(|url| url.scheme() == "http");
-    let open = is_plain_http && !Address::of_call(&webhook.url).is_some_and(|address| address.is_loopback());
-    if open && !webhook.secret_headers.is_empty() {
-        lint.warn(&at.key("url"), "secret headers cross the network in clear text", "write https");
     }
 }
 
@@ -106,9 +148,9 @@ fn check_header_name(lint: &mut Lint<'_>, name: &str, at: &Key) {
     }
 }
 
-pub(super) fn check_call_url(lint: &mut Lint<'_>, url: &crate::CallUrl, at: &Key) {
+pub(super) fn check_call_url(lint: &mut Lint<'_>, url: &CallUrl, at: &Key) {
     match (url, url.read()) {
-        (crate::CallUrl::Plain(url), _) => check_url(lint, url, at),
+        (CallUrl::Plain(url) | CallUrl::Template(url, _), _) => check_url(lint, url, at),
         (_, Err(error)) => {
             lint.error(at, error.to_string(), "write the whole URL there, readable by the daemon's user alone")
         }
@@ -133,69 +175,5 @@ pub(super) fn check_pointer(lint: &mut Lint<'_>, pointer: &str, at: &Key) {
     if !pointer.is_empty() && !pointer.starts_with('/') {
         let message = format!("{pointer:?} is not a JSON pointer");
         lint.error(at, message, "write /KEY/KEY, or an empty text for the whole answer");
-    }
-}
-
-/// The names between braces in `body` that are not variables.
-fn unknown_variables(body: &Value, is_known: &dyn Fn(&str) -> bool) -> Vec<String> {
-    match body {
-        Value::String(text) => unknown_in_text(text, is_known),
-        Value::Array(items) => items.iter().flat_map(|item| unknown_variables(item, is_known)).collect(),
-        Value::Object(fields) => fields.values().flat_map(|field| unknown_variables(field, is_known)).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
-    }
-}
-
-fn unknown_in_text(text: &str, is_known: &dyn Fn(&str) -> bool) -> Vec<String> {
-    let behind_braces = text.split("{{").skip(1);
-    let names = behind_braces.map(|after| after.split_once("}}").map_or(after, |(name, _)| name).trim());
-    let closed = text.matches("{{").count() == text.matches("}}").count();
-    names.filter(|name| !closed || !is_known(name)).map(str::to_owned).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::check_settings;
-    use crate::samples::{LEAST, changed, load};
-
-    #[test]
-    fn known_variables_are_accepted_everywhere() {
-        let all: String = BODY_VARIABLES.map(|name| format!("{{{{{name}}}}} ")).concat();
-        let body = json!({ "text": all, "deep": [{ "spaced": "{{ pair }}" }], "number": 1, "plain": "} {" });
-
-        assert_eq!(unknown_variables(&body, &is_known), Vec::<String>::new());
-    }
-
-    #[test]
-    fn unknown_and_unclosed_variables_are_named() {
-        let body = json!({ "a": "{{pear}} {{pair}}", "b": ["{{sight}}"], "c": "{{pair" });
-
-        assert_eq!(unknown_variables(&body, &is_known), ["pear", "sight", "pair"]);
-    }
-
-    #[test]
-    fn a_link_belongs_to_notices_and_a_secret_to_its_own_webhook() {
-        let hook = |body: &str| {
-            format!("'https://lb.example.org/switch', body: {{ text: '{body}' }}, secrets: {{ key: 'env:KEY' }} }}")
-        };
-        let reported = |text: &str| {
-            let found = check_settings(&load(text).unwrap());
-            found.into_iter().filter(|finding| finding.key.ends_with(".body")).map(|f| f.message).collect::<Vec<_>>()
-        };
-        let in_route = |body: &str| reported(&changed("'https://lb.example.org/switch' }", &hook(body)));
-        let in_notify =
-            |body: &str| reported(&format!("{LEAST}    notify:\n      - webhook: {{ url: {}\n", hook(body)));
-
-        assert_eq!(in_route("{{secret:key}}"), Vec::<String>::new());
-        assert_eq!(in_route("{{secret:other}}"), ["{{secret:other}} is not a variable of a body"]);
-        assert_eq!(in_route("{{link}}"), ["{{link}} is not a variable of a body"]);
-        assert_eq!(in_notify("{{link}} {{secret:key}}"), Vec::<String>::new());
-    }
-
-    fn is_known(name: &str) -> bool {
-        BODY_VARIABLES.contains(&name)
     }
 }

@@ -85,7 +85,10 @@ records! {
         name, mode, namespace, url: URL, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap,
         rpo_max, writeback_window, skew_max, storage, takeover, clone, fence, restore, deploy, verify, route, route_check, notify,
         approval_ttl, recovery_block, limits
-    } added { rto_max, compare } expanded { ca, user, password, contains, expect, period, proxy };
+    } added { rto_max, compare } expanded {
+        ca, user, password, contains, expect, period, proxy, timeout, method, headers, secret_headers, body, not_contains, expect_text,
+        expect_json, max_response_time, redirects_to, allow_read_only
+    };
     Nexus as "Nexus" {
         resource: TEXT, url: URL, ca: PATH, user: TEXT, password: SECRET, primary, standby, public, credentials, node_id, checks,
         canary_repository
@@ -103,7 +106,10 @@ records! {
     RbdMirrorProbe as "RbdMirrorLook" { pool };
     RookProbe as "RookLook" { pool, namespace };
     CephProbe as "CephLook" { config, user, keyring, pool, rbd };
-    HttpProbe as "HttpLook" { url, connect_to, expect, contains, ca } added { user, password, proxy };
+    HttpProbe as "HttpLook" { url, connect_to, expect, contains, ca } added {
+        user, password, proxy, method, headers, secret_headers, body, not_contains, expect_text, expect_json, max_response_time,
+        redirects_to, allow_read_only
+    };
     TcpProbe as "TcpLook" { address };
     DnsProbe as "DnsLook" { name, server, expect };
     ExecProbe as "ExecLook" { command };
@@ -125,9 +131,9 @@ records! {
     Verify as "Verify" { repositories, artifacts, http, within, valid };
     Artifact as "Artifact" { path, sha256 };
     Switch as "Switch" { kind, from, to, with, timeout };
-    RouteWebhook as "RouteWebhook" { call = "call", read };
-    ReadBack as "ReadBack" { url, pointer, expect, before };
-    Webhook as "Webhook" { url, method, headers, secret_headers, body, secrets, secret, expect, expect_json, timeout, ca, proxy };
+    RouteWebhook as "RouteWebhook" { call = "call", read } added { from, to };
+    Webhook as "Webhook" { url, method, headers, secret_headers, body, secrets, secret, expect, expect_json, timeout, ca, proxy }
+        added { user, password, form, text, expect_xml, expect_text };
     ExpectJson as "ExpectJson" { pointer, equals };
     RouteCheck as "RouteCheck" { name, authoritative, resolvers, expect, nonce_through_public, within };
 
@@ -186,7 +192,7 @@ texts! {
         => |value| camel_case(serde_json::json!(value).as_str().unwrap_or_default());
     Span => |span| wrapped("Span", &span.0);
     CallUrl => |url| match url {
-        CallUrl::Plain(url) => url.text(),
+        CallUrl::Plain(url) | CallUrl::Template(url, _) => url.text(),
         CallUrl::Secret(secret) => secret.text(),
     };
     Urls => |urls| wrapped("Urls", &urls.0);
@@ -203,6 +209,27 @@ impl Canonical for VolumeReplication {
         record(
             "VolumeReplication",
             [("class", class.text()), ("volumes", volumes.text()), ("rbd", rbd), ("leases", leases.text())].into_iter(),
+        )
+    }
+}
+
+/// `pointer` has no `Some`, because earlier releases required it.
+impl Canonical for ReadBack {
+    fn text(&self) -> String {
+        let Self { url, method, headers, body, form, text, pointer, pattern, expect, before } = self;
+        let pointer = pointer.as_ref().map_or_else(|| "None".into(), String::text);
+        let fields = [("url", url.text()), ("pointer", pointer), ("expect", expect.text()), ("before", before.text())];
+        let added = [
+            ("method", method.text()),
+            ("headers", headers.text()),
+            ("body", body.text()),
+            ("form", form.text()),
+            ("text", text.text()),
+            ("pattern", pattern.text()),
+        ];
+        record(
+            "ReadBack",
+            fields.into_iter().chain(added.into_iter().filter(|(_, text)| text != "None" && text != "{}")),
         )
     }
 }

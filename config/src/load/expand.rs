@@ -12,10 +12,10 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use self::route_only::SiteAddress;
-use crate::Span;
-use crate::load::merged::{MergedSettings, Origin, SettingError};
+use crate::load::merged::{MergedSettings, Origin, SettingError, one_line};
 use crate::settings::{CephAccess, OnClone, SiteParts, Sites, Switch, defaults};
 use crate::yaml::tree::{Key, Node, Tree};
+use crate::{Span, template};
 
 /// A site with its key in the file.
 struct Site {
@@ -50,7 +50,10 @@ pub(crate) fn complete(written: &mut MergedSettings, path: &Path) -> Result<(), 
         return match written.get(&here) {
             Some(_) => Err(written.wrong(&here, "here names one of two sites, and the file has none: add sites")),
             None => {
-                pairs.iter().for_each(|pair| route_only::no_loss(written, pair));
+                for pair in &pairs {
+                    route_only::no_loss(written, pair);
+                    webhooks(written, pair, None);
+                }
                 watch_only::complete(written, &pairs, path).inspect(|()| written.resolve_paths_of_full_form(path))
             }
         };
@@ -58,14 +61,16 @@ pub(crate) fn complete(written: &mut MergedSettings, path: &Path) -> Result<(), 
     let directory = written.resolve_paths_beside(path);
     let (remote, local) = two_sites(written, &here, &sites)?;
     whole_file(written, &here, &remote, &local)?;
-    for pair in &pairs {
+    let (watched, moved): (Vec<&Key>, Vec<&Key>) =
+        pairs.iter().partition(|pair| watch_only::is_beside_sites(written, pair));
+    for pair in moved {
         let is_switched = route_only::is_switched(written, pair, [&remote.parts, &local.parts]);
         if is_switched {
             let places = [remote.place(), local.place()];
             route_only::complete(written, pair, &places)?;
             route_only::self_checks(written, pair, &places[1]);
         } else if written.get(&pair.key("url")).is_some() {
-            let message = "url is for a service of which only a route is switched: write nexus: { url: … } where its data moves, too";
+            let message = "url is for a service that is only watched, or of which only a route is switched: write nexus: { url: … } where its data moves, too";
             return Err(written.wrong(&pair.key("url"), message));
         } else {
             objects(written, pair, &directory, &local);
@@ -77,7 +82,10 @@ pub(crate) fn complete(written: &mut MergedSettings, path: &Path) -> Result<(), 
         loss(written, pair)?;
         route(written, pair, &remote, &local, is_switched);
     }
-    Ok(())
+    if watched.len() == pairs.len() {
+        written.add(&root.key("self_checks"), json!([]), Origin::Default);
+    }
+    watch_only::complete_pairs(written, &watched, &pairs)
 }
 
 /// Expands the short keys of a pair that do not depend on `sites`.
@@ -87,11 +95,10 @@ fn short_keys(written: &mut MergedSettings, pair: &Key) -> Result<(), SettingErr
     let has_own_probes = moves_data
         || written.get(&pair.key("probes")).is_some()
         || written.get(&pair.key("nexus").key("resource")).is_some();
-    if let Some(key) =
-        watch_only::PROBE_KEYS.map(|key| pair.key(key)).iter().find(|key| has_own_probes && written.get(key).is_some())
-    {
+    let mut of_probe = watch_only::REQUEST_KEYS.iter().chain(&watch_only::TIMING_KEYS).map(|key| pair.key(key));
+    if let Some(key) = of_probe.find(|key| has_own_probes && written.get(key).is_some()) {
         return Err(
-            written.wrong(key, "this key is for the probe that follows from a url: write it in an entry of probes")
+            written.wrong(&key, "this key is for the probe that follows from a url: write it in an entry of probes")
         );
     }
     let nexus = pair.key("nexus");
@@ -347,6 +354,7 @@ fn route(written: &mut MergedSettings, pair: &Key, remote: &Site, local: &Site, 
     let (list, other) = (pair.key("route"), pair.key("url"));
     let url = if written.get(&other).is_some() { other } else { pair.key("nexus").key("public").key("url") };
     let host = written.text(&url).and_then(|url| url::Url::parse(url).ok()?.domain().map(str::to_owned));
+    webhooks(written, pair, Some([remote, local]));
     let (mut servers, mut of_other_zones) = (Vec::new(), Vec::new());
     for n in 0..written.get(&list).map_or(0, Tree::len) {
         switch(written, &list.item(n).key("switch"), [remote, local], host.as_deref().map(|host| (host, &url)));
@@ -384,6 +392,32 @@ fn route(written: &mut MergedSettings, pair: &Key, remote: &Site, local: &Site, 
     };
     if written.get(&url).is_some() {
         written.add_each(&pair.key("route_check"), check, &Origin::Follows(list));
+    }
+}
+
+/// A webhook that needs the value of each site, and names none, takes the addresses of `sites`. It reads back what it sends.
+fn webhooks(written: &mut MergedSettings, pair: &Key, sites: Option<[&Site; 2]>) {
+    let list = pair.key("route");
+    for webhook in (0..written.get(&list).map_or(0, Tree::len)).map(|n| list.item(n).key("webhook")) {
+        let (read, to) = (webhook.key("read"), webhook.key("to"));
+        let sends_value = |tree: &Tree| {
+            let names = template::variables(&one_line(tree)).unwrap_or_default();
+            names.iter().any(|name| name == "to" || name == "before")
+        };
+        let has_read = written.get(&read).is_some();
+        let needs_values = has_read || written.get(&webhook).is_some_and(sends_value);
+        let has_value = written.get(&to).is_some() || written.get(&read.key("expect")).is_some();
+        for (key, site) in sites
+            .filter(|_| needs_values && !has_value)
+            .into_iter()
+            .flat_map(|sites| ["from", "to"].into_iter().zip(sites))
+        {
+            written.add(&webhook.key(key), json!(site.address), Origin::Follows(site.key.key("nexus")));
+        }
+        if has_read {
+            written.copy(&read.key("expect"), &to);
+            written.copy(&read.key("before"), &webhook.key("from"));
+        }
     }
 }
 

@@ -103,6 +103,14 @@ impl MergedSettings {
         self.origins.insert(key.clone(), origin);
     }
 
+    /// Replaces the derived value at `key` by the one at `source`, if there is one, with the position of each of its parts.
+    pub(crate) fn take_from(&mut self, key: &Key, source: &Key) {
+        let Some(value) = self.get(source).cloned() else { return };
+        let at = self.tree.place(source);
+        self.tree.graft(key, value, at);
+        self.origins.insert(key.clone(), Origin::Follows(source.clone()));
+    }
+
     /// Copies the value at `source` to `key`, unless `key` is set.
     pub(crate) fn copy(&mut self, key: &Key, source: &Key) {
         if let Some(value) = self.get(source).cloned() {
@@ -131,6 +139,11 @@ impl MergedSettings {
         let at = self.tree.place(key);
         self.tree.set(key, value, at);
         self.is_changed = true;
+    }
+
+    /// Lets `change` rewrite the tree without changing its meaning. It returns whether it has.
+    pub(crate) fn rewrite(&mut self, change: impl FnOnce(&mut Tree) -> bool) {
+        self.is_changed |= change(&mut self.tree);
     }
 
     /// Resolves every relative path against the directory of `file`, and returns that directory.
@@ -218,7 +231,20 @@ impl MergedSettings {
 const PATHS: [&str; 9] = ["bundle", "ca", "certificate", "config", "file", "key", "keyring", "kubeconfig", "manifest"];
 
 /// The keys whose content belongs to other programs, and has no paths to resolve.
-const NOT_OURS: [&str; 6] = ["body", "equals", "headers", "image_registry", "patch", "private"];
+pub(crate) const NOT_OURS: [&str; 12] = [
+    "body",
+    "contains",
+    "equals",
+    "expect_text",
+    "form",
+    "headers",
+    "image_registry",
+    "not_contains",
+    "patch",
+    "pattern",
+    "private",
+    "text",
+];
 
 fn directory_of(file: &Path) -> PathBuf {
     std::path::absolute(file).ok().and_then(|file| Some(file.parent()?.to_owned())).unwrap_or_default()

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use secrecy::ExposeSecret;
+use secrecy::{ExposeSecret, SecretString};
 use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use url::Url;
@@ -15,18 +15,20 @@ use crate::{SecretError, SecretRef};
 pub enum CallUrl {
     /// It is written in the settings.
     Plain(Url),
+    /// The same with variables. The text is kept, because parsing changes their braces.
+    Template(Url, String),
     /// It is read for each call.
     Secret(SecretRef),
 }
 
 impl CallUrl {
-    /// The URL. Its path and query must not be shown.
+    /// The URL, with its variables not replaced. Its path and query must not be shown.
     ///
     /// # Errors
     /// [`SecretError`] if the secret cannot be read, or is no URL.
     pub fn read(&self) -> Result<Url, SecretError> {
         match self {
-            CallUrl::Plain(url) => Ok(url.clone()),
+            CallUrl::Plain(url) | CallUrl::Template(url, _) => Ok(url.clone()),
             CallUrl::Secret(secret) => {
                 let url = secret.read()?.expose_secret().parse::<Url>().ok();
                 url.filter(|url| matches!(url.scheme(), "http" | "https"))
@@ -35,11 +37,22 @@ impl CallUrl {
         }
     }
 
+    /// The URL as a text in which variables can be replaced.
+    ///
+    /// # Errors
+    /// [`SecretError`] if the secret cannot be read.
+    pub fn template(&self) -> Result<SecretString, SecretError> {
+        match self {
+            CallUrl::Plain(_) | CallUrl::Template(..) => Ok(self.to_string().into()),
+            CallUrl::Secret(secret) => secret.read(),
+        }
+    }
+
     /// Its host, or where it is if it is a secret.
     #[must_use]
     pub fn host(&self) -> String {
         match self {
-            CallUrl::Plain(url) => url.host_str().unwrap_or("?").to_owned(),
+            CallUrl::Plain(url) | CallUrl::Template(url, _) => url.host_str().unwrap_or("?").to_owned(),
             CallUrl::Secret(secret) => secret.to_string(),
         }
     }
@@ -50,6 +63,7 @@ impl fmt::Display for CallUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             CallUrl::Plain(url) => url.fmt(f),
+            CallUrl::Template(_, text) => text.fmt(f),
             CallUrl::Secret(secret) => secret.fmt(f),
         }
     }
@@ -80,6 +94,13 @@ impl serde::de::Visitor<'_> for Written {
     fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<CallUrl, E> {
         match text.starts_with("file:") || text.starts_with("env:") {
             true => SecretRef::deserialize(text.into_deserializer()).map(CallUrl::Secret),
+            false if text.contains("{{") => match Url::deserialize(text.into_deserializer()) {
+                Ok(url) => Ok(CallUrl::Template(url, text.to_owned())),
+                Err(_) if text.starts_with("{{") || text.contains(":{{") || text.contains("/{{") => Err(E::custom(
+                    "a variable may stand only in the path and the query: write https://HOST:PORT without one",
+                )),
+                Err(error) => Err(error),
+            },
             false => Url::deserialize(text.into_deserializer()).map(CallUrl::Plain),
         }
     }
@@ -101,7 +122,7 @@ impl JsonSchema for CallUrl {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "string", "format": "uri" })
+        json_schema!({ "type": "string" })
     }
 }
 

@@ -11,7 +11,7 @@ pub(super) fn segment_bytes() -> u64 {
     16 * 1024 * 1024
 }
 
-pub(super) fn period() -> Span {
+pub(crate) fn period() -> Span {
     Span::secs(5)
 }
 

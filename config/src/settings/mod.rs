@@ -39,6 +39,7 @@ mod services;
 mod sites;
 mod storage;
 mod tsig;
+mod webhook;
 
 pub use alertmanager::*;
 pub use call_url::*;
@@ -54,6 +55,7 @@ pub use services::{ChatService, PagerService};
 pub use sites::*;
 pub use storage::*;
 pub use tsig::TsigKey;
+pub use webhook::*;
 
 settings! {
     /// The settings file.

@@ -1,5 +1,6 @@
 //! A protected pair: its addresses, when the active site counts as down, its limits.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
@@ -7,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use understudy_core::{Domain, Mode, Purpose, WitnessKind};
 
 use super::{
-    Compare, Deploy, Fence, HttpProbe, OnClone, Probe, ProbeKind, Receiver, Restore, RouteCheck, RouteTarget, Short,
-    Storage, Takeover, Verify, defaults, names,
+    Compare, Deploy, ExpectJson, Fence, HttpProbe, OnClone, Probe, ProbeKind, Receiver, Restore, RouteCheck,
+    RouteTarget, Short, Storage, Takeover, Verify, defaults, names,
 };
 use crate::{ConnectTo, SecretRef, Span};
 
@@ -40,7 +41,7 @@ settings! {
         pub witnesses: Vec<Witness>,
         /// What counts as the whole site being down.
         pub site_down_when: Quorum,
-        /// Continuous witnessed time before `SiteDown`.
+        /// Continuous witnessed time before `SiteDown`. By default 30s for a service that is only watched or switched.
         #[serde(default = "defaults::hold_down")]
         pub hold_down: Span,
         /// An Up reading younger than this blocks `SiteDown`; a third of the hold-down if left out.
@@ -111,7 +112,7 @@ settings! {
         /// Short form: a text that the answer of `url` must contain.
         #[serde(default, skip_serializing)]
         pub contains: Short<String>,
-        /// Short form: the codes of `url` that are Up.
+        /// Short form: the codes of `url` that are Up, such as `200`, `[200, 401]`, `3xx` or `200-399`.
         #[serde(default, skip_serializing)]
         pub expect: Short<Vec<u16>>,
         /// Short form: the time between two probes of `url`.
@@ -120,6 +121,39 @@ settings! {
         /// Short form: the HTTP proxy through which `url` is probed.
         #[serde(default, skip_serializing)]
         pub proxy: Short<url::Url>,
+        /// Short form: the timeout of one probe of `url`.
+        #[serde(default, skip_serializing)]
+        pub timeout: Short<Span>,
+        /// Short form: the HTTP method of that probe.
+        #[serde(default, skip_serializing)]
+        pub method: Short<String>,
+        /// Short form: its additional headers.
+        #[serde(default, skip_serializing)]
+        pub headers: Short<BTreeMap<String, String>>,
+        /// Short form: its headers whose value is a secret.
+        #[serde(default, skip_serializing)]
+        pub secret_headers: Short<BTreeMap<String, SecretRef>>,
+        /// Short form: its body. A text is sent as it is, and anything else as JSON.
+        #[serde(default, skip_serializing)]
+        pub body: Short<serde_json::Value>,
+        /// Short form: a text that the answer of `url` must not contain.
+        #[serde(default, skip_serializing)]
+        pub not_contains: Short<String>,
+        /// Short form: a regular expression that must be found in that answer.
+        #[serde(default, skip_serializing)]
+        pub expect_text: Short<String>,
+        /// Short form: fields of that answer, and the value that each must have.
+        #[serde(default, skip_serializing)]
+        pub expect_json: Short<Vec<ExpectJson>>,
+        /// Short form: an answer of `url` that takes longer is Down.
+        #[serde(default, skip_serializing)]
+        pub max_response_time: Short<Span>,
+        /// Short form: other hosts to which `url` may redirect.
+        #[serde(default, skip_serializing)]
+        pub redirects_to: Short<Vec<String>>,
+        /// Short form: whether a Nexus that is only watched is Up while it takes no uploads.
+        #[serde(default, skip_serializing)]
+        pub allow_read_only: Short<bool>,
     }
 }
 
@@ -156,6 +190,14 @@ impl Pair {
     /// Whether it takes over by a promotion, and is drilled on full copies of its images.
     pub fn drills_on_copy(&self) -> bool {
         self.takeover == Takeover::Promote && self.clone.drill_on_copy
+    }
+
+    /// Whether the settings have all that a switchover needs of both sites.
+    pub fn can_switch_over(&self) -> bool {
+        self.storage.rbd().is_some()
+            && self.restore.is_some()
+            && self.deploy.is_some()
+            && self.rbd_to_read_active().is_some()
     }
 
     /// Whether it has recovery points.

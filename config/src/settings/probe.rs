@@ -1,5 +1,6 @@
 //! Probes and self-checks.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use understudy_core::Domain;
 
 use super::certificate::CertificateProbe;
-use super::{defaults, names};
+use super::{ExpectJson, defaults, names};
 use crate::{ConnectTo, SecretRef, Span};
 
 /// What must work before the daemon trusts its probes of the active site.
@@ -96,7 +97,7 @@ pub enum ProbeKind {
     Rook(RookProbe),
     /// A read on a Ceph cluster.
     Ceph(CephProbe),
-    /// An HTTP GET.
+    /// An HTTP request.
     Http(HttpProbe),
     /// A TCP connection.
     Tcp(TcpProbe),
@@ -151,7 +152,7 @@ macro_rules! with_kind {
             /// A read on a Ceph cluster.
             #[serde(default)]
             ceph: Option<CephProbe>,
-            /// An HTTP GET.
+            /// An HTTP request.
             #[serde(default)]
             http: Option<HttpProbe>,
             /// A TCP connection.
@@ -352,14 +353,14 @@ impl CephProbe {
 }
 
 settings! {
-    /// An HTTP GET on a new connection. Redirects are followed unless `expect` names their code.
+    /// An HTTP request on a new connection. Redirects within the host are followed unless `expect` names their code.
     pub struct HttpProbe {
         /// The URL to request.
         pub url: url::Url,
         /// Where to connect instead of resolving the URL's host.
         #[serde(default)]
         pub connect_to: Option<ConnectTo>,
-        /// Codes that are Up; any of 2xx if left out.
+        /// Codes that are Up, such as `200`, `[200, 401]`, `3xx` or `200-399`; any of 2xx if left out.
         #[serde(default)]
         pub expect: Vec<u16>,
         /// A text that the response must contain.
@@ -377,6 +378,65 @@ settings! {
         /// The HTTP proxy to use. That of the environment is never used by a probe.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub proxy: Option<url::Url>,
+        /// The HTTP method; POST with a body, and GET without one, if left out.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub method: Option<String>,
+        /// Additional headers.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        pub headers: BTreeMap<String, String>,
+        /// Headers whose value is a secret, such as `authorization`.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        pub secret_headers: BTreeMap<String, SecretRef>,
+        /// The body of the request. A text is sent as it is, and anything else as JSON.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub body: Option<serde_json::Value>,
+        /// A text that the response must not contain.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub not_contains: Option<String>,
+        /// A regular expression that must be found in the response.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub expect_text: Option<String>,
+        /// Fields of a JSON response, and the value that each must have.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub expect_json: Vec<ExpectJson>,
+        /// A response that takes longer is Down.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub max_response_time: Option<Span>,
+        /// Other hosts that belong to the service. A redirect to any other host, such as that of a login page, is not Up.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub redirects_to: Vec<String>,
+        /// Whether a Nexus that is only watched is Up while it takes no uploads.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub allow_read_only: bool,
+    }
+}
+
+impl HttpProbe {
+    /// A GET of `url` with default settings.
+    ///
+    /// # Panics
+    /// Never: every other key has a default.
+    #[must_use]
+    pub fn get(url: url::Url) -> Self {
+        serde_json::from_value(serde_json::json!({ "url": url })).expect("a URL is enough")
+    }
+
+    /// The method of its request.
+    #[must_use]
+    pub fn effective_method(&self) -> &str {
+        self.method.as_deref().unwrap_or(if self.body.is_some() { "POST" } else { "GET" })
+    }
+
+    /// Whether the body of the response decides about the reading.
+    #[must_use]
+    pub fn judges_body(&self) -> bool {
+        [&self.contains, &self.not_contains, &self.expect_text].iter().any(|text| text.is_some())
+            || !self.expect_json.is_empty()
+    }
+
+    /// The secrets that its request needs.
+    pub fn secrets(&self) -> impl Iterator<Item = &SecretRef> {
+        self.password.iter().chain(self.secret_headers.values())
     }
 }
 

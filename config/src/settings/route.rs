@@ -3,17 +3,15 @@
 mod destination;
 mod dns_update;
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use self::destination::{Destination, RecordValue};
 pub use self::dns_update::DnsUpdate;
-use super::{HttpProbe, defaults};
-use crate::{SecretRef, Span};
+use super::{HttpProbe, RouteWebhook, defaults};
+use crate::Span;
 
 settings! {
     /// Checks that the right Nexus runs, with the right data.
@@ -66,8 +64,16 @@ impl RouteTarget {
         match self {
             RouteTarget::DnsUpdate(update) => Some(update.standby()),
             RouteTarget::Switch(switch) => switch.to.parse().ok(),
-            RouteTarget::Webhook(webhook) => webhook.read.as_ref()?.expect.parse().ok(),
+            RouteTarget::Webhook(RouteWebhook { read, to, .. }) => {
+                read.iter().map(|read| &read.expect).chain(to).find_map(|value| value.parse().ok())
+            }
         }
+    }
+
+    /// Whether its value can be read.
+    #[must_use]
+    pub fn is_readable(&self) -> bool {
+        !matches!(self, RouteTarget::Webhook(webhook) if webhook.read.is_none())
     }
 
     /// Reverses the target, so that it routes to the active site.
@@ -78,16 +84,7 @@ impl RouteTarget {
                 std::mem::swap(&mut update.from_alias, &mut update.to_alias);
             }
             RouteTarget::Switch(switch) => std::mem::swap(&mut switch.from, &mut switch.to),
-            RouteTarget::Webhook(webhook) => {
-                let Some(read) = &mut webhook.read else { return Err("nothing reads it back: add read") };
-                let Some(before) = &mut read.before else {
-                    return Err("read.before is missing: write the value that means the site to return to");
-                };
-                std::mem::swap(before, &mut read.expect);
-                if webhook.call.body.as_ref().is_some_and(|body| !body.to_string().contains("{{to}}")) {
-                    return Err("its body always names the same site: write {{to}} there");
-                }
-            }
+            RouteTarget::Webhook(webhook) => webhook.reverse()?,
         }
         Ok(())
     }
@@ -118,129 +115,6 @@ impl Switch {
     pub const KUBERNETES: &str = "kubernetes";
     /// The kind that calls a webhook provider of external-dns.
     pub const EXTERNAL_DNS: &str = "external_dns";
-}
-
-/// A route switched by webhook, and read back.
-#[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(from = "WrittenRouteWebhook")]
-#[schemars(with = "WrittenRouteWebhook")]
-pub struct RouteWebhook {
-    /// The call that switches.
-    #[serde(flatten)]
-    pub call: Webhook,
-    /// The call that reads the value back. Without it, the response to the switch is trusted.
-    pub read: Option<ReadBack>,
-}
-
-settings! {
-    /// A call that reads a value.
-    pub struct ReadBack {
-        /// The URL to GET.
-        pub url: url::Url,
-        /// JSON pointer (RFC 6901) into the answer. In place of an index, `KEY=TEXT,KEY=TEXT` names the only item with those fields.
-        pub pointer: String,
-        /// The value for the standby site.
-        pub expect: String,
-        /// The value for the active site. A value other than this or `expect` stops the step.
-        #[serde(default)]
-        pub before: Option<String>,
-    }
-}
-
-/// Defines a struct with the keys of a webhook. With serde's `flatten`, errors would lose their line.
-macro_rules! with_webhook {
-    ($(#[$doc:meta])* $vis:vis struct $name:ident { $($(#[$fdoc:meta])* pub $field:ident: $type:ty,)* }) => {
-        $(#[$doc])*
-        #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
-        #[serde(deny_unknown_fields)]
-        $vis struct $name {
-            /// The URL to call; `file:PATH` or `env:NAME` if it is a secret.
-            pub url: super::CallUrl,
-            /// The HTTP method.
-            #[serde(default = "defaults::method")]
-            pub method: String,
-            /// Additional headers.
-            #[serde(default)]
-            pub headers: BTreeMap<String, String>,
-            /// Headers whose value is a secret, such as `authorization`.
-            #[serde(default)]
-            pub secret_headers: BTreeMap<String, SecretRef>,
-            /// The body: any JSON. In its strings, `{{pair}}`, `{{site}}`, `{{run}}`, `{{step}}`, `{{epoch}}`,
-            /// `{{key}}`, `{{event}}`, `{{message}}`, `{{link}}`, `{{before}}`, `{{to}}` and `{{secret:NAME}}` are
-            /// replaced. A standard event if left out.
-            #[serde(default)]
-            #[schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")]
-            pub body: Option<serde_json::Value>,
-            /// The secrets that the body may use as `{{secret:NAME}}`, by their names.
-            #[serde(default)]
-            pub secrets: BTreeMap<String, SecretRef>,
-            /// The signing secret (`whsec_…` or raw).
-            #[serde(default)]
-            pub secret: Option<SecretRef>,
-            /// Status codes that mean success; any 2xx if left out.
-            #[serde(default)]
-            pub expect: Vec<u16>,
-            /// A field of the answer that must have a value.
-            #[serde(default)]
-            pub expect_json: Option<ExpectJson>,
-            /// Total timeout.
-            #[serde(default = "defaults::call")]
-            pub timeout: Span,
-            /// PEM file with the roots to trust instead of the system's.
-            #[serde(default)]
-            pub ca: Option<PathBuf>,
-            /// The HTTP proxy to use. Without it the call is direct; only a notice that cannot be delivered directly
-            /// tries the proxy of the environment.
-            #[serde(default, skip_serializing_if = "Option::is_none")]
-            pub proxy: Option<url::Url>,
-            $($(#[$fdoc])* pub $field: $type,)*
-        }
-    };
-}
-
-with_webhook! {
-    /// An HTTP call, signed as Standard Webhooks prescribe.
-    pub struct Webhook {}
-}
-
-with_webhook! {
-    /// A route switched by webhook, and read back.
-    struct WrittenRouteWebhook {
-        /// The call that reads the value back. Without it, the response to the switch is trusted.
-        #[serde(default)]
-        pub read: Option<ReadBack>,
-    }
-}
-
-impl From<WrittenRouteWebhook> for RouteWebhook {
-    fn from(written: WrittenRouteWebhook) -> Self {
-        let call = Webhook {
-            url: written.url,
-            method: written.method,
-            headers: written.headers,
-            secret_headers: written.secret_headers,
-            body: written.body,
-            secrets: written.secrets,
-            secret: written.secret,
-            expect: written.expect,
-            expect_json: written.expect_json,
-            timeout: written.timeout,
-            ca: written.ca,
-            proxy: written.proxy,
-        };
-        Self { call, read: written.read }
-    }
-}
-
-settings! {
-    /// A field of an answer.
-    pub struct ExpectJson {
-        /// JSON pointer (RFC 6901).
-        pub pointer: String,
-        /// The value it must have.
-        #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
-        pub equals: serde_json::Value,
-    }
 }
 
 settings! {

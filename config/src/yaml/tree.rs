@@ -165,6 +165,23 @@ impl Tree {
         *tree = Tree::of(value, at);
     }
 
+    /// Replaces the entry `key` of a map. Its name gets the position `at`, and `value` keeps its own positions.
+    pub(crate) fn graft(&mut self, key: &Key, value: Tree, at: Position) {
+        let Some((Segment::Name(name), above)) = key.0.split_last() else { return };
+        let map = above.iter().try_fold(self, |tree, segment| match (segment, &mut tree.node) {
+            (Segment::Name(name), Node::Map(entries)) => {
+                entries.iter_mut().find(|entry| &entry.key == name).map(|entry| &mut entry.value)
+            }
+            (Segment::Number(number), Node::List(items)) => items.get_mut(*number),
+            _ => None,
+        });
+        if let Some(Node::Map(entries)) = map.map(|map| &mut map.node)
+            && let Some(entry) = entries.iter_mut().find(|entry| &entry.key == name)
+        {
+            (entry.at, entry.value) = (at, value);
+        }
+    }
+
     /// `node`, with the same position for all of its parts.
     pub(crate) fn of(node: Node, at: Position) -> Self {
         let node = match node {

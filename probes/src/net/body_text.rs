@@ -1,4 +1,4 @@
-//! Finds a text in an answer as a browser would show it: uncompressed, and in its character set.
+//! Reads an answer as a browser would show it: uncompressed, and in its character set.
 
 use std::borrow::Cow;
 use std::io::Read;
@@ -11,30 +11,21 @@ use crate::net::http1::{Answer, MAX_BODY};
 /// A page declares its character set within this many bytes.
 const PROLOGUE: usize = 1024;
 
-/// The result of a search.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Search {
-    Found,
-    Missing,
-    /// The text is not in the part that was read, and the body is longer.
-    Cut,
-    /// The body is compressed in a way that cannot be read.
-    Unreadable,
+/// The first [`MAX_BODY`] bytes of the uncompressed body.
+pub(crate) struct BodyText {
+    /// The body in each character set that it may have, UTF-8 first. Servers often name a wrong one.
+    pub(crate) texts: Vec<String>,
+    /// Whether the body is longer.
+    pub(crate) is_cut: bool,
 }
 
-/// Searches the first [`MAX_BODY`] bytes of the uncompressed body.
-pub(crate) fn search(answer: &Answer, text: &str) -> Search {
-    let Some(body) = uncompressed(answer) else { return Search::Unreadable };
-    // Servers often name a wrong character set, so each candidate counts.
+/// `None` if the body is compressed in a way that cannot be read.
+pub(crate) fn read(answer: &Answer) -> Option<BodyText> {
+    let body = uncompressed(answer)?;
     let named = [answer.header("content-type").as_bytes(), &body[..body.len().min(PROLOGUE)]].map(charset_in);
-    let mut charsets = [encoding_rs::UTF_8].into_iter().chain(named.into_iter().flatten());
-    if charsets.any(|charset| charset.decode(&body).0.contains(text)) {
-        Search::Found
-    } else if answer.cut || body.len() > MAX_BODY {
-        Search::Cut
-    } else {
-        Search::Missing
-    }
+    let others = named.into_iter().flatten().filter(|charset| *charset != encoding_rs::UTF_8);
+    let texts = [encoding_rs::UTF_8].into_iter().chain(others).map(|charset| charset.decode(&body).0.into_owned());
+    Some(BodyText { texts: texts.collect(), is_cut: answer.cut || body.len() > MAX_BODY })
 }
 
 fn uncompressed(answer: &Answer) -> Option<Cow<'_, [u8]>> {

@@ -45,7 +45,12 @@ pub(super) fn may_be(world: &str, name: &str, bytes: &[u8], value: &str) -> Verd
             is_json(String::from_utf8_lossy(bytes).as_bytes())
         }
         ("orders", "order") => all_of(parts::<2>(bytes)[0], &[("/pair", 's')]),
-        ("webhook", "read back") => at(bytes, "/active").map(drop),
+        ("webhook", "read back") => {
+            let is_xml = bytes.windows("active".len()).any(|word| word == b"active") && bytes.contains(&b'<');
+            at(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes), "/active")
+                .map(drop)
+                .or_else(|why| is_xml.then_some(()).ok_or(why))
+        }
         ("webhook", "switch") => accepted(bytes),
         ("webhook", "status hook") => role(bytes, value),
         ("webhook", "age hook") => seconds(bytes, value),

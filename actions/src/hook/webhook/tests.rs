@@ -5,9 +5,15 @@ use axum::Router;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use axum::routing::any;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::header::{DATE, RETRY_AFTER};
+use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde_json::json;
+use understudy_clients::clock::since_1970;
 use understudy_core::Failure;
 
+use super::request::sign;
 use super::*;
 use crate::testing::{nobody, scripted, serve, yaml};
 
@@ -35,12 +41,15 @@ fn a_secret_without_its_prefix_signs_in_both_ways_to_read_it() {
 fn a_receiver_says_how_long_it_wants_to_be_left_alone() {
     let hook: Webhook = yaml("{ url: 'http://127.0.0.1:1/' }");
     let busy = |value: &'static str| {
-        let headers = [(RETRY_AFTER, HeaderValue::from_static(value))].into_iter().collect();
+        let headers = [(RETRY_AFTER, value), (DATE, "Thu, 24 Dec 2026 08:59:30 GMT")];
+        let headers = headers.map(|(name, value)| (name, HeaderValue::from_static(value))).into_iter().collect();
         let answer = Answer { status: StatusCode::TOO_MANY_REQUESTS, headers, body: Bytes::new() };
-        interpret(&hook, "receiver", answer).unwrap_err().retry_after()
+        interpret(&hook, &Expected::default(), "receiver", answer).unwrap_err().retry_after()
     };
 
-    assert_eq!((busy("17"), busy("Thu, 24 Dec 2026 09:00:00 GMT")), (Some(Duration::from_secs(17)), None));
+    let waits = ["17", "Thu, 24 Dec 2026 09:00:00 GMT", "Thu, 24 Dec 2026 08:00:00 GMT", "soon", "-1"].map(busy);
+
+    assert_eq!(waits.map(|wait| wait.map(|wait| wait.as_secs())), [Some(17), Some(30), Some(0), None, None]);
 }
 
 #[test]

@@ -20,6 +20,7 @@ use understudy_clients::dns::{self, DnsError, Resolution, Transport};
 use understudy_clients::text::chain;
 use understudy_config::{ConnectTo, Destination, DnsUpdate, Place, RouteCheck, RouteTarget, Span};
 use understudy_core::Step;
+use understudy_core::note::UNCONFIRMED;
 
 use crate::context::poller::Poller;
 use crate::nexus::App;
@@ -48,6 +49,9 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         let warning =
             format!("Nexus took no artifact that shows which site answers: see for yourself that users reach {site}");
         ctx.warn(Some("nonce"), warning).await?;
+        if check.authoritative.is_empty() && !ctx.pair.route.iter().all(RouteTarget::is_readable) {
+            ctx.note(UNCONFIRMED, &format!("the switch to {site} was sent, not confirmed")).await?;
+        }
     }
     let deadline = Instant::now() + check.within.0;
     let mut poller = Poller::until(deadline);

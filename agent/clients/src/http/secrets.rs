@@ -27,8 +27,12 @@ impl std::fmt::Debug for Secrets {
 
 impl Secrets {
     pub(super) fn of(request: &reqwest::Request) -> Self {
+        Self::in_headers(request.headers())
+    }
+
+    pub(super) fn in_headers(headers: &http::HeaderMap) -> Self {
         let mut all = Vec::new();
-        for value in request.headers().values().filter(|value| value.is_sensitive()) {
+        for value in headers.values().filter(|value| value.is_sensitive()) {
             all.extend(forms_of(value.as_bytes()));
         }
         all.retain(|secret: &Vec<u8>| secret.len() >= SHORTEST);

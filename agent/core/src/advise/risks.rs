@@ -3,8 +3,8 @@
 use super::advice::Advice;
 use super::causes;
 use super::commands::{self, read, reprotect, resume, status};
-use super::data;
 use super::steps::halted_move;
+use super::{data, route};
 use crate::model::{
     AccountFault, Act, Activity, CheckFault, Concern, Gate, Identity, ProtectionState, Site, Situation, Until,
     VolumeState,
@@ -41,6 +41,7 @@ fn about(situation: &Situation<'_>, concern: &Concern) -> Option<Advice> {
             )
         }
         Concern::CleanupStuck { run: id, step } => run(commands::retry(id, *step, &[])),
+        Concern::PublicNameFails | Concern::SwitchUnconfirmed => route::confirm(situation),
         Concern::OnClone | Concern::Rerouted => go_back(situation, concern),
         Concern::NotReplicated => return replicate(situation),
         Concern::CopyDiffers { .. } => set_image_aside(situation).unwrap_or_else(|| run(commands::repair(situation))),

@@ -1,6 +1,7 @@
 //! The advice for a route that points to the wrong site (L7).
 
 use super::advice::Advice;
+use super::commands;
 use crate::model::{Act, MISROUTED, Site, Situation, Until};
 
 /// Users are sent to `routed_to`, which cannot serve them, although the active site could.
@@ -12,6 +13,18 @@ pub(super) fn switch_back(situation: &Situation<'_>, routed_to: Site) -> Advice 
         false => format!("{point_back}, and find out what has changed it, such as GitOps"),
     };
     Advice::by_hand(switch(situation, routed_to.other()), text).named(MISROUTED)
+}
+
+/// A switch was sent, and the daemon cannot show that users arrive. An operator's word ends that doubt, too.
+pub(super) fn confirm(situation: &Situation<'_>) -> Advice {
+    let active = situation.intent.serving;
+    let (site, declare) = (situation.name(active), commands::declare(situation, active));
+    let text = format!(
+        "Check at the provider where the route points, and point it to {site} if it does not. If users do reach {site} and the daemon \
+         cannot see that, run `{}`",
+        declare.command
+    );
+    Advice::choose(switch(situation, active), declare, text)
 }
 
 /// None unless users work at `site` already, and the daemon is about to make it the active one.

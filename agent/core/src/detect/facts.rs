@@ -50,7 +50,13 @@ impl Facts<'_> {
     }
 
     pub fn self_check_fails(&self) -> bool {
-        self.self_check.failure().is_some()
+        self.cause_of_doubt().is_some()
+    }
+
+    /// A lost network is no reason to doubt a service on this machine.
+    fn cause_of_doubt(&self) -> Option<FailureCause> {
+        let needs_network = || self.rules.probes.iter().any(|probe| probe.host.is_some());
+        self.self_check.failure().filter(|cause| *cause != FailureCause::NoNetwork || needs_network())
     }
 
     /// Whether a failed self-check makes the readings worthless for alerts, too. The only self-check of a switch may be its standby:
@@ -58,7 +64,7 @@ impl Facts<'_> {
     pub fn distrusts_readings(&self) -> bool {
         let is_only_standby = self.rules.plan.purpose == Purpose::Route
             && matches!(&self.policy.self_checks[..], [only] if Some(&only.name) == self.rules.sites.local.as_ref());
-        self.self_check.failure().is_some_and(|cause| !is_only_standby || !matches!(cause, FailureCause::SelfCheck(_)))
+        self.cause_of_doubt().is_some_and(|cause| !is_only_standby || !matches!(cause, FailureCause::SelfCheck(_)))
     }
 
     /// Whether an operator has denied the failover in this outage, or has put it off (S2).

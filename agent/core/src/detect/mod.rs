@@ -3,6 +3,7 @@
 //! Start reading at [`evaluate_verdict`](crate::detect::verdict::evaluate_verdict). Readings enter through `readings.rs`, and `conclusions/` says what follows from them.
 
 mod alarms;
+pub(crate) mod arrival;
 mod automatic;
 pub(crate) mod checks;
 mod clock;
@@ -19,6 +20,7 @@ mod listed;
 mod loss;
 mod observations;
 pub(crate) mod old_site;
+pub(crate) mod own_network;
 mod proven;
 mod quorum;
 pub(crate) mod readings;

@@ -38,7 +38,10 @@ pub(crate) fn apply_reading(pair: &mut Effects<'_>, probe: usize, seen: Observat
     }
     count_for_users(pair, probe, &seen);
     note_timeouts(pair, probe, &seen);
-    let change = pair.watch_mut().seen.signals[probe].take(rules.fall, rules.rise, seen, now);
+    // A watched service has no failure to recover from at first, and its second reading may be an hour away.
+    let is_first = pair.is_only_watched() && pair.watch.seen.signals[probe].last_started_ms.is_none();
+    let change =
+        pair.watch_mut().seen.signals[probe].take(rules.fall, if is_first { 1 } else { rules.rise }, seen, now);
     if let Some((from, to)) = change {
         record_signal(pair, probe, from, to);
     }

@@ -1,7 +1,10 @@
 //! The daemon's self-check. While it fails, no failover starts (S3).
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
+use super::own_network::OwnNetwork;
 use super::signal::Signal;
 use crate::model::{
     Command, Notice, Now, Observation, PageKind, Policy, ProbeFault, Reading, Record, SelfCheck, millis,
@@ -16,6 +19,8 @@ pub(crate) enum FailureCause {
     ClockJump,
     /// A self-check, or every check of a group, is not Up.
     SelfCheck(usize),
+    /// A watchdog without self-checks can reach none of its services.
+    NoNetwork,
 }
 
 /// The state of the daemon's self-check.
@@ -23,6 +28,9 @@ pub(crate) enum FailureCause {
 pub(crate) struct SelfCheckState {
     /// The self-checks' signals.
     pub signals: Vec<Signal>,
+    /// What stands in for the self-checks of a watchdog that has none.
+    #[serde(default)]
+    pub own_network: OwnNetwork,
     /// The clocks at the last event, or when this state was created.
     last: Now,
     /// Whether an event was handled yet. No stall can be detected before the first one.
@@ -41,6 +49,7 @@ impl SelfCheckState {
     pub fn new(policy: &Policy, now: Now) -> Self {
         Self {
             signals: policy.self_checks.iter().map(|_| Signal::new(now)).collect(),
+            own_network: OwnNetwork::default(),
             last: now,
             begun: false,
             reason: None,
@@ -78,6 +87,11 @@ impl SelfCheckState {
         self.reason.is_some() && self.observed
     }
 
+    /// Whether it fails for something outside this process, and not only for a stall or a clock jump.
+    pub fn is_cut_off(&self) -> bool {
+        self.observed && matches!(self.reason, Some(FailureCause::SelfCheck(_) | FailureCause::NoNetwork))
+    }
+
     /// Compares the clocks with those of the previous event. Returns by how much the wall clock has jumped.
     pub fn watch_clocks(&mut self, policy: &Policy, now: Now) -> u64 {
         let last = std::mem::replace(&mut self.last, now);
@@ -111,6 +125,9 @@ impl SelfCheckState {
         if let Some(bad) = self.failing(policy) {
             self.raise(FailureCause::SelfCheck(bad), policy, now);
         }
+        if self.own_network.lost.is_some() {
+            self.raise(FailureCause::NoNetwork, policy, now);
+        }
         let is_failing = self.reason.is_some() && now.boot_ms < self.until_ms;
         match (is_failing, self.since) {
             (true, None) => {
@@ -123,19 +140,28 @@ impl SelfCheckState {
                 self.reason = None;
                 out.push(Command::Journal(Record::SelfCheckFailure { why: None }));
             }
-            (true, Some(since)) if !self.paged && now.since(since.boot_ms) >= policy.blind_page => {
+            (true, Some(since)) if !self.paged && now.since(since.boot_ms) >= self.page_after(policy) => {
                 self.paged = true;
                 out.push(Command::Journal(Record::Paged { pair: None, kind: PageKind::Blind }));
-                let message = format!(
-                    "SELF-CHECK FAILED for {} s: {}. Failover is suspended until it succeeds",
-                    now.since(since.boot_ms).as_secs(),
-                    self.why(policy)
-                );
+                let (seconds, why) = (now.since(since.boot_ms).as_secs(), self.why(policy));
+                let message = match policy.only_watches() {
+                    true => format!("SELF-CHECK FAILED for {seconds} s: {why}. No service is judged until it succeeds"),
+                    false => {
+                        format!("SELF-CHECK FAILED for {seconds} s: {why}. Failover is suspended until it succeeds")
+                    }
+                };
                 out.push(Command::Notify { pair: None, notice: Notice::Page { kind: PageKind::Blind, message } });
             }
             (true, Some(_)) => {}
             (false, None) => (self.reason, self.observed) = (None, false),
         }
+    }
+
+    /// How long the self-check must fail until that is reported. A lost network may also be an outage of all services, so it is reported
+    /// as soon as the first of them would be.
+    pub fn page_after(&self, policy: &Policy) -> Duration {
+        let hold_downs = policy.pairs.iter().map(|pair| pair.hold_down).take_while(|_| self.own_network.lost.is_some());
+        hold_downs.fold(policy.blind_page, Duration::min)
     }
 
     /// The cause of the failure, as text.
@@ -145,6 +171,9 @@ impl SelfCheckState {
             None => "every self-check succeeds".into(),
             Some(FailureCause::Stall) => "the daemon itself was not running for a while".into(),
             Some(FailureCause::ClockJump) => "the system clock was set, or jumped".into(),
+            Some(FailureCause::NoNetwork) => {
+                self.own_network.lost.clone().unwrap_or_else(|| "the network has just come back".into())
+            }
             Some(FailureCause::SelfCheck(first)) => {
                 let name = |n: usize| policy.self_checks.get(n).map_or("?", |check| &check.name);
                 // The check that failed first may have recovered since.
@@ -200,7 +229,7 @@ impl SelfCheckState {
 
     fn raise(&mut self, cause: FailureCause, policy: &Policy, now: Now) {
         self.observed |= match cause {
-            FailureCause::Stall | FailureCause::ClockJump => true,
+            FailureCause::Stall | FailureCause::ClockJump | FailureCause::NoNetwork => true,
             FailureCause::SelfCheck(n) => self.signals[n].last_started_ms.is_some(),
         };
         // Self-checks go stale as a result of a stall. Report the stall, which is the cause.

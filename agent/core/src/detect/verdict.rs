@@ -6,7 +6,7 @@ use super::hold_down::advance_hold;
 use super::old_site::watch_for_return;
 use super::quorum::{Assessment, DomainState};
 use crate::detect::conclusions::storage::ceph_down;
-use crate::model::{Domain, DurablePair, Notice, PageKind, Record, Site, Verdict};
+use crate::model::{Domain, DurablePair, NOT_YET, Notice, PageKind, Record, Site, Verdict};
 
 /// What an evaluation of the signals has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -44,6 +44,7 @@ pub(crate) fn evaluate_verdict(pair: &mut Effects<'_>) -> Changes {
     if changed {
         change_verdict(pair, verdict, &seen);
     }
+    announce_verdict(pair, &seen);
     watch_for_return(pair);
     Changes { verdict: changed, round }
 }
@@ -72,12 +73,30 @@ fn change_verdict(pair: &mut Effects<'_>, to: Verdict, seen: &Assessment) {
     let from = std::mem::replace(&mut pair.watch_mut().verdict, to);
     pair.watch_mut().verdict_since = pair.now;
     let cause = outage_cause(pair, to, seen);
-    pair.journal(Record::Verdict { pair: pair.name(), from, to, cause: cause.clone() });
-    if !pair.is_only_watched() {
-        pair.notify(Notice::VerdictChanged { from, to, cause });
-    }
+    pair.journal(Record::Verdict { pair: pair.name(), from, to, cause });
     if to == Verdict::Up {
         pair.alarms_mut().forget();
+    }
+}
+
+/// Notifies of a new verdict, unless it only means that a self-check or a probe was not read yet, as after each start.
+fn announce_verdict(pair: &mut Effects<'_>, seen: &Assessment) {
+    let (from, to) = (pair.watch.announced.unwrap_or(Verdict::Suspect), pair.watch.verdict);
+    if from == to || pair.is_only_watched() {
+        return;
+    }
+    let signals = || pair.watch.seen.voters(pair.rules, pair.durable.role.active_site());
+    let is_unread = match to {
+        Verdict::Blind => !pair.self_check.is_observed(),
+        Verdict::Suspect => {
+            !seen.flapping && signals().all(|(_, signal)| signal.state.is_up() || signal.state == NOT_YET)
+        }
+        _ => false,
+    };
+    if !is_unread {
+        pair.watch_mut().announced = Some(to);
+        let cause = outage_cause(pair, to, seen);
+        pair.notify(Notice::VerdictChanged { from, to, cause });
     }
 }
 

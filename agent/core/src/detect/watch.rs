@@ -9,8 +9,8 @@ use super::clock::ClockDoubt;
 use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{
-    AccountFault, FailedCheck, HealthReading, HistoryReading, LoggedError, Now, PairPolicy, PoolSpace, RecoveryPoint,
-    RunId, Site, SitesReading, TargetReading, Verdict, Writers, legacy,
+    AccountFault, FailedCheck, HealthReading, HistoryReading, LoggedError, Now, PairPolicy, PoolSpace, PublicName,
+    RecoveryPoint, RunId, Site, SitesReading, TargetReading, Verdict, Writers, legacy,
 };
 
 /// A hold-down that is running.
@@ -203,6 +203,21 @@ pub(crate) struct SeenHealth {
     pub short_wall_ms: Option<(i64, i64)>,
 }
 
+/// The readings of the public name after a switch that is not confirmed.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(crate) struct Arrival {
+    /// When the last one was requested, in milliseconds of `Now::boot_ms`.
+    pub requested_ms: Option<u64>,
+    pub is_under_way: bool,
+    pub last: Option<PublicName>,
+    /// Since when each one has failed, or has led to the other site.
+    pub missed_since: Option<Now>,
+    /// Whether they have shown that users arrive, or have missed for a hold-down; none = neither.
+    pub has_arrived: Option<bool>,
+    /// Since when users arrive, without a miss.
+    pub arrived_since: Option<Now>,
+}
+
 /// A reading of the daemon's user, repository and task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SeenAccount {
@@ -291,6 +306,12 @@ pub(crate) struct WatchState {
     /// The readings of the serving Nexus.
     #[serde(default)]
     pub health: SeenHealth,
+    /// The readings of the public name.
+    #[serde(default)]
+    pub arrival: Arrival,
+    /// The last verdict that receivers were notified of; none = no verdict since the start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announced: Option<Verdict>,
     /// What alerts are derived from.
     #[serde(default)]
     pub inputs: AlertInputs,
@@ -330,6 +351,8 @@ impl WatchState {
             has_revoked: false,
             sites: SiteReadings::default(),
             health: SeenHealth::default(),
+            arrival: Arrival::default(),
+            announced: None,
             inputs: AlertInputs::default(),
             elected_ms: None,
             clock_jumps_ms: 0,
@@ -349,15 +372,20 @@ impl WatchState {
         std::mem::take(&mut self.clock_jumps_ms)
     }
 
+    /// Makes every probe begin anew, as after a start.
+    pub fn forget_readings(&mut self, rules: &PairPolicy, now: Now) {
+        self.seen = Observations::new(rules, now);
+        self.inputs.probes.clear();
+        self.inputs.first_held_ms = None;
+        self.hold = None;
+    }
+
     /// Applies a reload. Signals are kept if the probes are unchanged. A hold-down continues only if the new policy
     /// does not shorten it (S5).
     pub fn reloaded(mut self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
         if (&before.probes, &before.witnesses, &before.aims) != (&rules.probes, &rules.witnesses, &rules.aims) {
-            self.seen = Observations::new(rules, now);
-            self.inputs.probes.clear();
-            self.inputs.first_held_ms = None;
+            self.forget_readings(rules, now);
             self.warned.clear();
-            self.hold = None;
         }
         if before.images != rules.images {
             (self.points.requested_ms, self.points.problem, self.points.failing_since) = (None, None, None);

@@ -218,8 +218,8 @@ impl ProbeFault {
         if let Some(detail) = self.reason.own_detail(self.detail.as_deref()) {
             return detail.into();
         }
-        // The detail of a refused certificate ends with its remedy.
-        let max_chars = if self.reason == Reason::Tls { 200 } else { 100 };
+        // These details end with their remedy.
+        let max_chars = if matches!(self.reason, Reason::Tls | Reason::OtherHost) { 200 } else { 100 };
         let what = self.reason.explanation();
         let detail = self.detail.as_deref().filter(|_| !Reading::Down(self.reason).is_silence());
         match detail.and_then(|detail| detail.lines().next()) {

@@ -15,6 +15,7 @@ use super::legacy::{self, OlderNotes};
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::outstanding::{Outstanding, StopPurpose};
+use super::public_name::UnreadSwitch;
 use super::recovery::{ClockSetBack, RecoveryPoint};
 use super::recovery_points::{History, Pin};
 use super::role::{Leadership, Pause, Role};
@@ -74,6 +75,9 @@ pub struct DurablePair {
     /// Traffic may be routed by something that the daemon cannot read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub route_skipped: bool,
+    /// The last switch of the route, if it could not be read back and the public name has not confirmed it for long enough.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread_switch: Option<UnreadSwitch>,
     /// An operator has declared the active site, and nothing has moved the service since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub declared: bool,

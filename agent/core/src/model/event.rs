@@ -13,6 +13,7 @@ use super::mirror::MirrorFacts;
 use super::names::{ImageName, PairId, PairName, RunId, Ticket};
 use super::notice::Notice;
 use super::operator::{Accepted, OperatorCommand};
+use super::public_name::PublicName;
 use super::reading::{Observation, Site};
 use super::record::{Predecessor, Record, SharedRecord};
 use super::recovery::RecoveryPoint;
@@ -104,6 +105,15 @@ pub enum Event {
         /// The longest TTL of the route's DNS records, in seconds, if a target reports one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ttl_s: Option<u64>,
+    },
+    /// The public name was asked, as [`Command::ReadPublicName`] has requested.
+    PublicNameRead {
+        /// The pair.
+        pair: PairId,
+        /// When the reading began, in milliseconds of `Now::boot_ms`.
+        started_ms: u64,
+        /// What it has shown.
+        reading: PublicName,
     },
     /// The route of a pair without claims and images was read.
     RouteRead {
@@ -337,6 +347,7 @@ impl Event {
             | Event::Exported { pair, .. }
             | Event::SitesRead { pair, .. }
             | Event::RouteRead { pair, .. }
+            | Event::PublicNameRead { pair, .. }
             | Event::PointTaken { pair, .. }
             | Event::PointPostponed { pair }
             | Event::HistoryRead { pair, .. }
@@ -367,6 +378,11 @@ pub enum Command {
     Journal(Record),
     /// Read now, outside the schedule: every probe, self-check and witness that the pair's decision depends on.
     ProbeNow {
+        /// The pair.
+        pair: PairId,
+    },
+    /// Ask the public name as a user would, and answer with [`Event::PublicNameRead`].
+    ReadPublicName {
         /// The pair.
         pair: PairId,
     },
@@ -500,6 +516,7 @@ impl Command {
                 | Command::ProbeNow { .. }
                 | Command::OverlapProbes { .. }
                 | Command::ReadWriters { .. }
+                | Command::ReadPublicName { .. }
                 | Command::CompareCopy { .. }
                 | Command::MeasurePoints { .. }
         )

@@ -156,6 +156,13 @@ pub struct PairPolicy {
     pub plan: PlanPolicy,
 }
 
+impl Policy {
+    /// Whether no pair has anything to move.
+    pub fn only_watches(&self) -> bool {
+        self.pairs.iter().all(|pair| pair.plan.purpose == Purpose::Watch)
+    }
+}
+
 impl PairPolicy {
     /// How long `probe` must fail until the outage has an alert, whatever the verdict. That is one round longer than a verdict takes, so
     /// that a plain outage is reported once, with its approval request.
@@ -189,6 +196,9 @@ pub struct ProbePolicy {
     pub site: Site,
     /// The domain that it covers.
     pub domain: Domain,
+    /// For a pair that is only watched: the other machine that it connects to, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
     /// Whether it can report Down. `rbd_mirror` never does.
     pub votes: bool,
     /// Whether it uploads an artifact, so that its success shows that the database and the storage work.

@@ -71,6 +71,8 @@ problems! {
     FailingComparison = StaleCopy "comparison", state: AtRisk;
     NoStandby = NoStandby "", state: Unprotected, repeats: [_];
     RouteMismatch = RouteMismatch "", adds: Concern::RouteMismatch;
+    PublicNameFails = RouteMismatch "public-name", state: Down;
+    PublicNameElsewhere = RouteMismatch "other-site";
     PoolSpace = PoolSpace "";
     VolumeSpace = VolumeSpace "", repeats: [Concern::VolumeFull];
     GrowingCanaries = VolumeSpace "canaries";

@@ -169,6 +169,10 @@ pub enum Concern {
         /// How a command names the site that counts as active.
         active: String,
     },
+    /// The public name does not serve since a switch that was not confirmed.
+    PublicNameFails,
+    /// The switch to the active site was sent, and nothing has shown that users arrive there.
+    SwitchUnconfirmed,
     /// Traffic is routed to this site, and no failover leads back.
     Rerouted,
     /// The site that would take over is down.
@@ -290,7 +294,8 @@ impl Concern {
             Self::WrongVolume | Self::CopyMissing { .. } | Self::StrayClone { .. } | Self::OldSiteNotFenced => {
                 ProtectionState::Unprotected
             }
-            Self::Outage | Self::ApprovalPending { .. } => ProtectionState::Down,
+            Self::Outage | Self::ApprovalPending { .. } | Self::PublicNameFails => ProtectionState::Down,
+            Self::SwitchUnconfirmed => ProtectionState::Unprotected,
             Self::Running { kind, .. } | Self::StepStuck { kind, .. } if moves(kind) => ProtectionState::Moving,
             Self::Running { kind, .. } if kind.is_isolated() => ProtectionState::Protected,
             Self::StepStuck { kind, .. } if kind.is_isolated() => ProtectionState::AtRisk,

@@ -126,6 +126,10 @@ pub enum Reason {
     WrongAnswer,
     /// Nexus answers, and a request that needs its database fails.
     DatabaseFails,
+    /// The body of the answer is not as the probe demands.
+    UnexpectedAnswer,
+    /// The answer took longer than the probe allows.
+    TooSlow,
 
     // Causes of Unknown.
     /// Nothing was read yet.
@@ -162,6 +166,8 @@ pub enum Reason {
     Starting,
     /// The probe watches something that does not show whether the site is up.
     NoVote,
+    /// The request is redirected to a host that is not the service, such as that of a login page.
+    OtherHost,
     /// Anything else.
     Unmapped,
 }
@@ -183,6 +189,9 @@ impl Reason {
             Reason::ProgramSaysDown => "the check program reports a failure",
             Reason::WrongAnswer => "the name does not have the expected address",
             Reason::DatabaseFails => "Nexus answers, but its database does not",
+            Reason::UnexpectedAnswer => "the answer is not as expected",
+            Reason::TooSlow => "the answer takes too long",
+            Reason::OtherHost => "the request is redirected to another host",
             Reason::Unauthorized => "the login is missing, wrong or locked",
             Reason::Forbidden => "access is denied",
             Reason::Tls => "the TLS connection fails",
@@ -225,6 +234,9 @@ impl fmt::Display for Reason {
             Reason::ProgramSaysDown => "program says down",
             Reason::WrongAnswer => "wrong answer",
             Reason::DatabaseFails => "database fails",
+            Reason::UnexpectedAnswer => "unexpected answer",
+            Reason::TooSlow => "too slow",
+            Reason::OtherHost => "other host",
             Reason::NotYet => "not read yet",
             Reason::Stale => "stale",
             Reason::Late => "late",

@@ -446,7 +446,7 @@ pub enum Record {
         /// The site.
         site: Site,
     },
-    /// The route points to the active site, after its switch was skipped or an operator declared that site active.
+    /// The route points to the active site, after its switch was skipped or not confirmed, or an operator declared that site active.
     RouteConfirmed {
         /// The pair.
         pair: PairName,

@@ -22,9 +22,11 @@ use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
 use super::names::{ImageName, PairId};
 use super::note;
+use super::note::Notes;
 use super::outstanding::CloneState;
 use super::plan::DataEffect;
 use super::problem::Problem;
+use super::public_name::UnreadSwitch;
 use super::reading::Site;
 use super::record::{Record, SharedRecord};
 use super::recovery::{ClockSetBack, RecoveryPoint};
@@ -213,14 +215,14 @@ impl DurablePair {
                 (self.role, self.role_unrecorded) = (role.clone(), true);
                 // After this change, neither the health of the active site nor any copy of it is known.
                 (self.seen_alive, self.point) = (false, None);
-                self.declared = false;
+                (self.declared, self.unread_switch) = (false, None);
             }
             Record::VolumesRead { volumes, .. } => {
                 self.volumes.clone_from(volumes);
                 self.at_home &= volumes.local.served_clone().is_none();
             }
             Record::ClientsRead { clients, .. } => self.clients.clone_from(clients),
-            Record::RouteConfirmed { .. } => self.route_skipped = false,
+            Record::RouteConfirmed { .. } => (self.route_skipped, self.unread_switch) = (false, None),
             Record::Declared { role, .. } => self.declare(role),
             Record::LeaseTakenOver { epoch, .. } => {
                 self.epoch = *epoch;
@@ -304,9 +306,18 @@ impl DurablePair {
                 self.interrupted.forget_all();
                 self.apply_to_run(record, at);
             }
-            Record::Skipped { step: Step::Route(_), .. } => {
+            Record::Outcome {
+                step: step @ (Step::Route(_) | Step::RouteCheck),
+                result: StepResult::Done { .. },
+                ..
+            } => {
+                self.apply_to_run(record, at);
+                self.end_switch(*step, false);
+            }
+            Record::Skipped { step: step @ Step::Route(_), .. } => {
                 self.route_skipped = true;
                 self.apply_to_run(record, at);
+                self.end_switch(*step, true);
             }
             // Keep the notes of the quiesce for the next run.
             Record::Skipped { step: Step::MirrorBack, by: Actor::Daemon, .. } => self.apply_to_run(record, at),
@@ -371,11 +382,21 @@ impl DurablePair {
         self.role_unrecorded = true;
         self.incomplete_run = None;
         self.at_home = false;
-        self.declared = true;
+        (self.declared, self.unread_switch) = (true, None);
         self.route_skipped = true;
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
             run.notes.extend([note::ROUTE_IGNORED.entry(Step::Survey, &true)]);
         }
+    }
+
+    /// A step of the route is over. The first one of a run replaces what an earlier run has left.
+    fn end_switch(&mut self, step: Step, is_skipped: bool) {
+        let Some(notes) = self.run.as_ref().map(|run| Notes::of(&run.notes)) else { return };
+        let has_arrived = notes.has(step, &note::ARRIVED) || is_skipped && notes.has(step, &note::SENT);
+        self.unread_switch = match self.unread_switch.filter(|_| step != Step::Route(0)) {
+            _ if notes.has(step, &note::UNCONFIRMED) => Some(UnreadSwitch::Unconfirmed),
+            earlier => earlier.or(has_arrived.then_some(UnreadSwitch::Arrived)),
+        };
     }
 
     /// A run that took the service over has ended.

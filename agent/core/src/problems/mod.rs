@@ -3,6 +3,7 @@
 //! Each problem has one rule in [`RULES`]. The outage has its own loop, because its pages follow the verdict. Start reading at [`review`].
 
 mod account;
+mod arrival;
 mod copy;
 mod outage;
 mod presence;
@@ -53,6 +54,8 @@ const RULES: &[Rule] = &[
     (Problem::StorageLink, copy::link_down, Reported::AtOnce),
     (Problem::OldCopy, copy::too_old, Reported::Seldom),
     (Problem::RouteMismatch, sites::route_mismatch, Reported::AtOnce),
+    (Problem::PublicNameFails, arrival::fails, Reported::AtOnce),
+    (Problem::PublicNameElsewhere, arrival::leads_elsewhere, Reported::AtOnce),
     (Problem::StandbyDown, readiness::standby_down, Reported::AtOnce),
     (Problem::NotReady, readiness::closed_gate, Reported::AfterDelay),
     (Problem::Degraded, readiness::degraded, Reported::AfterDelay),

@@ -1,16 +1,22 @@
 //! The rules about what would keep an outage from being detected, or a failover from working (L3).
 
-use super::presence::{Description, Presence, has_lasted, is_in_outage, stands_by};
+use super::presence::{Description, Presence, is_in_outage, stands_by};
 use crate::detect::Facts;
 use crate::model::{FailedCheck, GateState, Mode, ProbeFault, Problem, Purpose, Reading, Reason, Role, Site, Step};
 
 pub(super) fn self_check(pair: &Facts<'_>) -> Presence {
-    match pair.self_check.failing_since().filter(|_| pair.id.at() == 0 && pair.distrusts_readings()) {
+    let matters = || pair.distrusts_readings() || pair.self_check.own_network.lost.is_some();
+    match pair.self_check.failing_since().filter(|_| pair.id.at() == 0 && matters()) {
         None => Presence::Absent,
-        Some(since) if !has_lasted(pair, since) => Presence::Undecided,
+        Some(since) if pair.now.since(since.boot_ms) < pair.self_check.page_after(pair.policy) => Presence::Undecided,
         Some(since) => Presence::Present(Description {
             cause: format!("The self-check of understudy fails: {}", pair.self_check.why_in_full(pair.policy)),
-            advice: "No outage is reported and no failover starts until it succeeds".into(),
+            advice: match pair.self_check.own_network.lost {
+                Some(_) => "Check the network of this machine, and then those services. With `self_checks` in its settings, the daemon can tell the two apart",
+                None if pair.policy.only_watches() => "No outage is reported until it succeeds",
+                None => "No outage is reported and no failover starts until it succeeds",
+            }
+            .into(),
             command: Some("understudy status".into()),
             since_wall_ms: Some(since.wall_ms),
             ..Description::default()

@@ -2,7 +2,7 @@
 
 use super::presence::Presence;
 use crate::detect::{Effects, Facts};
-use crate::model::{Alert, AlertKind, INTERMITTENT, PageKind, Record, Site};
+use crate::model::{Alert, AlertKind, INTERMITTENT, PageKind, Problem, Record, Site};
 
 const WEEK_MS: i64 = 7 * 24 * 3_600_000;
 
@@ -67,6 +67,7 @@ pub(super) fn page_kind(pair: &Facts<'_>, alert: &Alert) -> PageKind {
     match alert.kind {
         AlertKind::Outage if pair.serving_site() == Site::Local => PageKind::StandbyDown,
         AlertKind::Outage if !pair.is_only_watched() && !is_whole_site_down() => PageKind::ServiceDown,
+        _ if alert.problem() == Problem::PublicNameFails => PageKind::ServiceDown,
         kind => kind.as_page(),
     }
 }

@@ -107,6 +107,12 @@ pub(super) fn assess(pair: &Facts<'_>, observed: Observed) -> Protection {
         // Its copy may take hours, and does not fence the other site.
         reasons.extend(while_active(pair, &observed).into_iter().filter(|one| *one == Concern::OldSiteNotFenced));
     }
+    let has_failed = pair.awaits_arrival() && pair.durable.alert(Problem::PublicNameFails).is_some();
+    if pair.is_switch_unconfirmed() || has_failed {
+        let fails = has_failed && !reasons.contains(&Concern::Outage);
+        reasons.retain(|reason| *reason != Concern::Rerouted);
+        reasons.splice(..0, fails.then_some(Concern::PublicNameFails).into_iter().chain([Concern::SwitchUnconfirmed]));
+    }
     let missing = pair.missing_copy().filter(|_| pair.durable.role == Role::AtRemote);
     reasons.extend(missing.map(|copy| Concern::CopyMissing { image: copy.image.clone() }));
     let is_full =

@@ -39,6 +39,13 @@ pub struct View {
     pub pairs: Vec<PairView>,
 }
 
+impl View {
+    /// Whether no pair has anything to move.
+    pub fn only_watches(&self) -> bool {
+        self.pairs.iter().all(|pair| pair.purpose == Purpose::Watch)
+    }
+}
+
 /// A signal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SignalView {

@@ -3,6 +3,7 @@
 mod account;
 mod alerting;
 mod approval;
+mod arrival;
 mod asked_once;
 mod by_hand;
 mod causes;
@@ -32,6 +33,7 @@ mod observe;
 mod on_clone;
 mod outstanding;
 mod overlap;
+mod own_network;
 mod planned;
 mod points;
 mod prepare;

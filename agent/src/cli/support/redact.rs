@@ -14,7 +14,19 @@ use understudy_config::decode;
 
 const HIDDEN: &str = "[hidden]";
 /// The settings whose values are free text for other systems.
-const FREE_TEXT: [&str; 7] = ["headers", "body", "with", "patch", "private", "equals", "contains"];
+const FREE_TEXT: [&str; 11] = [
+    "form",
+    "text",
+    "not_contains",
+    "expect_text",
+    "headers",
+    "body",
+    "with",
+    "patch",
+    "private",
+    "equals",
+    "contains",
+];
 const COMMANDS: [&str; 6] = ["command", "rbd", "ceph", "demote", "stop", "start"];
 /// The settings and options that name a file with keys.
 const KEY_FILES: [&str; 4] = ["kubeconfig", "keyring", "key", "config"];

@@ -2,7 +2,7 @@
 //!
 //! | path | says |
 //! |---|---|
-//! | `GET /` | every pair, the most urgent first |
+//! | `GET /` | every pair, the most urgent first; `?q=TEXT`, `?show=problems` and `?page=N` select some |
 //! | `GET /pairs/PAIR` | one pair: approval request, run, sites, readiness, probes |
 //! | `GET /pairs/PAIR/history` | its runs and approval requests, the newest first |
 //! | `GET /reports/PERIOD` | the report of a month or a year |
@@ -14,7 +14,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Path, Request};
+use axum::extract::{Path, RawQuery, Request};
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
@@ -102,10 +102,15 @@ async fn only_tls(browser: Browser) -> Response {
     html(StatusCode::NOT_FOUND, page::note(language.only_tls(), language.only_tls_how(), None, &browser.reader))
 }
 
-async fn overview(state: SharedState, Visitor { browser, .. }: Visitor) -> Result<Response, Response> {
+async fn overview(
+    state: SharedState,
+    Visitor { browser, .. }: Visitor,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Response> {
     let status = state.shown().await.map_err(|answer| browser.error_page(answer, "/"))?;
     let days = state.days.get(&state.settings.directory, status.view.now.wall_ms).await;
-    Ok(html(StatusCode::OK, page::overview(&status, &days, &browser.reader)))
+    let filter = page::Filter::of(query.as_deref().unwrap_or_default());
+    Ok(html(StatusCode::OK, page::overview(&status, &days, &state.deps.metrics.recent, &filter, &browser.reader)))
 }
 
 async fn pair(

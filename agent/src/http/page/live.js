@@ -31,8 +31,10 @@ const again = () => setTimeout(async () => { await look(); again(); }, 3000 + si
 const look = async () => {
   if (document.hidden) return;
   try {
-    const answer = await fetch(location.href, { signal: AbortSignal.timeout(8000) });
+    const address = location.href;
+    const answer = await fetch(address, { signal: AbortSignal.timeout(8000) });
     const text = await answer.text(), next = new DOMParser().parseFromString(text, 'text/html');
+    if (address !== location.href) return;
     size = text.length;
     if (answer.status === 401 || answer.status === 404) return location.reload();
     if (!answer.ok) throw answer.status;
@@ -46,3 +48,10 @@ const look = async () => {
   } catch { stale.hidden = false; }
 };
 again();
+// The filter of the overview applies while somebody types.
+let typed;
+addEventListener('input', ({ target: { form } }) => {
+  if (form?.id !== 'filter-form') return;
+  clearTimeout(typed);
+  typed = setTimeout(() => { history.replaceState(null, '', '?' + new URLSearchParams(new FormData(form))); look(); }, 200);
+});

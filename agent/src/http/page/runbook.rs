@@ -21,7 +21,7 @@ macro_rules! embedded {
 
 const PAGES: &[(&str, &str)] = embedded! {
     "alerts" "clone" "comparison" "compatibility" "failover" "footprint" "high-availability" "history" "how-it-works" "manual-setup" "operations"
-    "security" "storage" "workloads" "internals/safety" "reference/commands" "zh-CN/history"
+    "security" "storage" "watchdog" "workloads" "internals/safety" "reference/commands" "zh-CN/history"
 };
 
 /// The page.

@@ -7,6 +7,7 @@ use crate::http::bodies::Status;
 use crate::i18n::Language;
 use crate::samples::{entries, failover, protection, request, run, run_id, view};
 use crate::store::period::{DAY_MS, Day, Recent};
+use crate::telemetry::recent::Recent as Results;
 use understudy_core::OperatorCommand;
 
 /// What somebody says to become part of the page, or to look like another line of it.
@@ -37,7 +38,7 @@ fn whatever_others_have_said_stays_text_on_every_page() {
     for language in [Language::English, Language::Chinese] {
         let reader = Reader { name: Some(FORGED.into()), ..reader(language) };
         let pages = [
-            overview(&status, &Days::new(), &reader),
+            overview(&status, &Days::new(), &Results::default(), &Filter::default(), &reader),
             pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader),
             report(&told, &reader),
             report_file(&told, language),
@@ -74,7 +75,7 @@ fn a_page_needs_nothing_but_itself() {
     let reader = reader(Language::English);
 
     for page in [
-        overview(&status, &Days::new(), &reader),
+        overview(&status, &Days::new(), &Results::default(), &Filter::default(), &reader),
         pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader),
     ] {
         assert!(!page.contains("src=") && !page.contains("http://") && !page.contains("https://"), "{page}");
@@ -98,21 +99,68 @@ fn an_open_question_comes_first_and_then_the_pairs_by_urgency() {
         named("asked", |pair| pair.request = Some(request())),
     ];
 
-    let page = overview(&status, &Days::new(), &reader(Language::English));
+    let page = overview(&status, &Days::new(), &Results::default(), &Filter::default(), &reader(Language::English));
 
     let place = |name: &str| page.find(&format!("/pairs/{name}?")).unwrap();
     assert!(place("asked") < place("down") && place("down") < place("suspect") && place("suspect") < place("calm"));
 }
 
 #[test]
-fn a_thousand_pairs_are_a_page_that_a_phone_loads() {
-    let mut status = status(|pair| pair.verdict = understudy_core::Verdict::Up);
-    status.view.pairs = vec![status.view.pairs[0].clone(); 1000];
+fn a_thousand_services_are_pages_that_a_phone_loads_with_the_failing_one_first() {
+    let (status, results) = services(1000);
+    let page = |query: &str| overview(&status, &Days::new(), &results, &Filter::of(query), &reader(Language::English));
 
-    let page = overview(&status, &Days::new(), &reader(Language::English));
+    let (first, last) = (page(""), page("page=999"));
 
-    assert_eq!(page.matches("href=\"/pairs/nexus").count(), 1000);
-    assert!(page.len() < 500_000, "{} bytes", page.len());
+    assert_eq!(listed(&first)[..3], ["shop-999", "shop-0", "shop-1"]);
+    assert_eq!((listed(&first).len(), listed(&last).last().map(String::as_str)), (50, Some("shop-998")));
+    assert!(first.contains("Page 1 of 20") && first.contains("href=\"/?page=2&amp;lang=en\""), "{first}");
+    assert!(first.contains("29 of the last 30 probes were Up") && first.contains("the connection is refused</title>"));
+    assert!(first.contains("11 ms to 39 ms"), "{first}");
+    assert!(first.len() < 100_000, "{} bytes", first.len());
+}
+
+#[test]
+fn the_filter_selects_by_name_url_and_state_and_its_text_stays_text() {
+    let (status, results) = services(20);
+    let page = |query: &str| overview(&status, &Days::new(), &results, &Filter::of(query), &reader(Language::English));
+
+    assert_eq!(listed(&page("q=SHOP-7")), ["shop-7"]);
+    assert_eq!(listed(&page("q=example+host9.")), ["shop-9"]);
+    assert_eq!(listed(&page("show=problems&page=x")), ["shop-19"]);
+    let hostile = page("q=%22%3E%3Cscript%3E");
+    assert!(hostile.contains("Nothing matches") && hostile.matches("<script>").count() == 1, "{hostile}");
+}
+
+/// Watched services, of which the last one is down. Each has 40 results, and the newest of them has failed.
+fn services(count: usize) -> (crate::http::bodies::Status, Results) {
+    use understudy_core::{Observation, Protection, ProtectionState, Purpose, Reading, Reason};
+
+    let mut status = status(|pair| (pair.purpose, pair.alerts, pair.request) = (Purpose::Watch, vec![], None));
+    let (one, results) = (status.view.pairs.remove(0), Results::default());
+    let probe = one.signals.iter().find(|signal| signal.votes).unwrap().clone();
+    for n in 0..count {
+        let up = Protection { state: ProtectionState::Up, ..Protection::default() };
+        let protection = if n + 1 == count { protection(vec![Concern::Outage]) } else { up };
+        let (name, url) = (format!("shop-{n}"), Some(format!("https://host{n}.example.net/")));
+        for latency_ms in 1..=40 {
+            let reading = if latency_ms == 40 { Reading::Down(Reason::Refused) } else { Reading::Up };
+            let seen = Observation { reading, started_ms: 0, latency_ms, detail: None };
+            results.take(&name.as_str().into(), &probe.name.as_str().into(), &seen, reading);
+        }
+        status.view.pairs.push(understudy_core::PairView {
+            name,
+            url,
+            protection,
+            signals: vec![probe.clone()],
+            ..one.clone()
+        });
+    }
+    (status, results)
+}
+
+fn listed(page: &str) -> Vec<String> {
+    page.split("href=\"/pairs/").skip(1).filter_map(|rest| Some(rest.split_once('?')?.0.to_owned())).collect()
 }
 
 #[test]
@@ -216,6 +264,8 @@ fn an_outage_colours_today_before_the_journal_was_read_again() {
     let page = overview(
         &status,
         &[("nexus".to_owned(), Recent { days: vec![today], ..Recent::default() })].into(),
+        &Results::default(),
+        &Filter::default(),
         &reader(Language::English),
     );
 

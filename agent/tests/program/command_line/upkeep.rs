@@ -53,6 +53,26 @@ fn status_at_socket(place: &Place) -> String {
 }
 
 #[test]
+fn a_refused_heartbeat_shows_in_preflight_notify_test_and_status_until_it_is_taken() {
+    let server = server("/right");
+    let settings = |path: &str| format!("heartbeat: {{ url: 'http://{server}/{path}', every: 1s }}");
+    let place = watching(&format!("'http://{server}/right'"), &settings("wrong"));
+    let said = |arguments: &[&str]| text(&understudy(&[arguments, &["--config", path(&place.config)]].concat()));
+
+    let (preflight, test) = (said(&["preflight"]), said(&["notify", "test"]));
+    let _daemon = place.start();
+    place.until(|| status_at_socket(&place).contains("HEARTBEAT FAILED"));
+    fs::write(&place.config, fs::read_to_string(&place.config).unwrap().replace("/wrong", "/right")).unwrap();
+    said(&["reload"]);
+
+    place.until(|| !status_at_socket(&place).contains("HEARTBEAT FAILED"));
+    for (text, state) in [(preflight, "warning"), (test, "FAILED")] {
+        let is_told = |line: &str| line.contains(state) && line.contains("answered a heartbeat with 401");
+        assert!(text.lines().any(is_told) && !text.contains("/wrong"), "{text}");
+    }
+}
+
+#[test]
 fn a_refused_reload_fails_and_is_an_alert_until_the_settings_are_right() {
     let place = Place::new("");
     let _daemon = place.start();

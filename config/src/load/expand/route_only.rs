@@ -63,12 +63,14 @@ pub(crate) fn complete(
             }
         }
         written.add(&pair.key(list), probes, Origin::Follows(place.address.clone()));
+        known.attribute_probe(written, &pair.key(list).item(0));
     }
     // Traffic is only routed to a site that serves.
     let http_probe = known.http_probe(written.text(&local.address));
     // A request with its own URL may go to another server.
     if written.get(&pair.key("verify").key("http").key("url")).is_none() {
         written.add_each(&pair.key("verify"), json!({ "http": http_probe }), &Origin::Follows(local.address.clone()));
+        known.attribute_request(written, &pair.key("verify").key("http"));
     }
     written.add_each(&pair.key("site_down_when"), json!({ "at_least": 1, "of": ["service"] }), &Origin::Default);
     written.add(&pair.key("hold_down"), json!(Span(SOON)), Origin::Default);

@@ -11,7 +11,7 @@ use understudy_core::Purpose;
 use url::Url;
 
 use crate::load::merged::{MergedSettings, Origin, SettingError};
-use crate::settings::Probe;
+use crate::settings::{Probe, defaults};
 use crate::yaml::tree::{Key, Tree};
 use crate::{Config, Span};
 
@@ -19,8 +19,25 @@ use crate::{Config, Span};
 /// changes nothing.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
 
-/// The keys beside a URL that belong to its probe.
-pub(crate) const PROBE_KEYS: [&str; 4] = ["contains", "expect", "period", "proxy"];
+/// The keys beside a URL that belong to the request of its probe.
+pub(crate) const REQUEST_KEYS: [&str; 13] = [
+    "allow_read_only",
+    "body",
+    "contains",
+    "expect",
+    "expect_json",
+    "expect_text",
+    "headers",
+    "max_response_time",
+    "method",
+    "not_contains",
+    "proxy",
+    "redirects_to",
+    "secret_headers",
+];
+
+/// Those that belong to the probe itself.
+pub(crate) const TIMING_KEYS: [&str; 2] = ["period", "timeout"];
 
 /// The keys that show that a pair is more than monitored.
 pub(crate) const FAILOVER_KEYS: [&str; 16] = [
@@ -91,8 +108,20 @@ pub(crate) fn complete(written: &mut MergedSettings, pairs: &[Key], path: &Path)
         written.resolve_paths_beside(path);
         whole_file(written);
     }
-    let mut names = pairs.iter().filter_map(|pair| written.text(&pair.key("name"))).map(str::to_owned).collect();
-    watched.into_iter().try_for_each(|pair| complete_pair(written, pair, &mut names))
+    complete_pairs(written, &watched, pairs)
+}
+
+/// Expands the pairs that are `watched`, with names that none of `all` pairs has.
+pub(crate) fn complete_pairs(written: &mut MergedSettings, watched: &[&Key], all: &[Key]) -> Result<(), SettingError> {
+    let mut names = all.iter().filter_map(|pair| written.text(&pair.key("name"))).map(str::to_owned).collect();
+    watched.iter().try_for_each(|pair| complete_pair(written, pair, &mut names))
+}
+
+/// Whether a pair in a file with `sites` is only watched. One that has a mode, Kubernetes objects or a login to Nexus is more likely to
+/// lack its route or its storage, and is refused for that.
+pub(crate) fn is_beside_sites(written: &MergedSettings, pair: &Key) -> bool {
+    let of_failover = [pair.key("mode"), pair.key("namespace"), pair.key("nexus").key("credentials")];
+    is_watched(written, pair) && of_failover.iter().all(|key| written.get(key).is_none())
 }
 
 fn is_watched(written: &MergedSettings, pair: &Key) -> bool {
@@ -118,8 +147,10 @@ pub(crate) struct Service {
     ca: Option<String>,
     /// User and password, as they are written.
     login: [Option<String>; 2],
-    /// Those of [`PROBE_KEYS`] that are written.
+    /// Those of [`REQUEST_KEYS`] and [`TIMING_KEYS`] that are written.
     options: serde_json::Map<String, Value>,
+    /// The key of its pair.
+    pair: Key,
 }
 
 impl Service {
@@ -151,10 +182,11 @@ impl Service {
         let [ca, user, password] = beside.map(|key| written.text(&key).map(str::to_owned));
         let ca = ca.or_else(|| written.text(&public.key("ca")).map(str::to_owned));
         let mut options = serde_json::Map::new();
-        for name in PROBE_KEYS.into_iter().filter(|name| written.get(&pair.key(name)).is_some()) {
+        let names = REQUEST_KEYS.into_iter().chain(TIMING_KEYS);
+        for name in names.filter(|name| written.get(&pair.key(name)).is_some()) {
             options.insert(name.to_owned(), written.read(&pair.key(name))?);
         }
-        Ok(Some(Self { key, url, asked, ca, login: [user, password], options }))
+        Ok(Some(Self { key, url, asked, ca, login: [user, password], options, pair: pair.clone() }))
     }
 
     /// Its host name, changed into a valid name for a pair.
@@ -178,7 +210,7 @@ impl Service {
         for (key, value) in ["user", "password"].into_iter().zip(&self.login) {
             value.iter().for_each(|value| http_probe[key] = json!(value));
         }
-        for key in ["contains", "expect"] {
+        for key in REQUEST_KEYS {
             self.options.get(key).into_iter().for_each(|value| http_probe[key] = value.clone());
         }
         http_probe
@@ -195,13 +227,13 @@ impl Service {
     /// Its probes at one address.
     pub(crate) fn probes(&self, name: &str, connect_to: Option<&str>) -> Value {
         let mut probes = vec![json!({ "name": name, "http": self.http_probe(connect_to) })];
-        if let Some(period) = self.options.get("period") {
-            probes[0]["period"] = period.clone();
-            // A probe must end before the next one begins.
-            let timeout = period.as_str().and_then(Span::parse).map(|period| period.0 * 2 / 3);
-            if let Some(timeout) = timeout.map(Span).filter(|timeout| *timeout < crate::settings::defaults::timeout()) {
-                probes[0]["timeout"] = json!(timeout);
-            }
+        let timeout = self.timeout();
+        timeout.iter().for_each(|timeout| probes[0]["timeout"] = json!(timeout));
+        if let Some(timeout) = timeout.filter(|timeout| *timeout > defaults::period()) {
+            probes[0]["period"] = json!(timeout);
+        }
+        for key in TIMING_KEYS {
+            self.options.get(key).into_iter().for_each(|value| probes[0][key] = value.clone());
         }
         if self.url.scheme() == "https" {
             let mut kind = self.at(&self.url, connect_to);
@@ -209,6 +241,34 @@ impl Service {
             probes.push(json!({ "name": "certificate", "kind": kind, "period": "1h" }));
         }
         json!(probes)
+    }
+
+    /// The timeout of its probe, if that is not the default. It leaves room for the longest response time, and for the next probe.
+    fn timeout(&self) -> Option<Span> {
+        let time = |key| self.options.get(key).and_then(Value::as_str).and_then(Span::parse).map(|span| span.0);
+        let usual = time("period").map_or(defaults::timeout().0, |period| defaults::timeout().0.min(period * 2 / 3));
+        let slowest = time("max_response_time").map(|most| most + Duration::from_secs(1)).unwrap_or_default();
+        let derived = usual.max(slowest).min(time("period").unwrap_or(Duration::MAX));
+        Some(Span(time("timeout").unwrap_or(derived))).filter(|timeout| *timeout != defaults::timeout())
+    }
+
+    /// Lets each error in the derived `probe` point to the key beside the URL that it comes from.
+    pub(crate) fn attribute_probe(&self, written: &mut MergedSettings, probe: &Key) {
+        self.attribute(written, probe, &TIMING_KEYS);
+        self.attribute_request(written, &probe.key("http"));
+    }
+
+    /// The same for a derived request.
+    pub(crate) fn attribute_request(&self, written: &mut MergedSettings, request: &Key) {
+        self.attribute(written, request, &[&REQUEST_KEYS[..], &["ca", "user", "password"]].concat());
+    }
+
+    fn attribute(&self, written: &mut MergedSettings, derived: &Key, names: &[&str]) {
+        for (key, source) in names.iter().map(|name| (derived.key(name), self.pair.key(name))) {
+            if written.get(&key).is_some() && written.origin(&key).is_some() {
+                written.take_from(&key, &source);
+            }
+        }
     }
 }
 
@@ -229,7 +289,8 @@ fn complete_pair(written: &mut MergedSettings, pair: &Key, names: &mut BTreeSet<
             written.add(&pair.key("name"), json!(name), Origin::Follows(known.key.clone()));
             names.insert(name);
         }
-        written.add(&list, known.probes("web", None), Origin::Follows(known.key));
+        written.add(&list, known.probes("web", None), Origin::Follows(known.key.clone()));
+        known.attribute_probe(written, &list.item(0));
     }
     if written.get(&list).is_none() {
         let message = "the URL to monitor is missing: add url: 'https://…', or nexus: { url: 'https://…' }";

@@ -323,7 +323,7 @@ key-unknown:
   change:
     'rpo_max: 30m': 'rpo_mx: 30m'
   says:
-    - '26:5: unknown key "rpo_mx": did you mean "rpo_max"? Known here: name, mode, namespace, url, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap, rpo_max, rto_max, writeback_window, skew_max, storage, takeover, clone, compare, fence, restore, deploy, verify, route, route_check, notify, approval_ttl, recovery_block, limits, ca, user, password, contains, expect, period, proxy'
+    - '26:5: unknown key "rpo_mx": did you mean "rpo_max"? Known here: name, mode, namespace, url, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap, rpo_max, rto_max, writeback_window, skew_max, storage, takeover, clone, compare, fence, restore, deploy, verify, route, route_check, notify, approval_ttl, recovery_block, limits, ca, user, password, contains, expect, period, proxy, timeout, method, headers, secret_headers, body, not_contains, expect_text, expect_json, max_response_time, redirects_to, allow_read_only'
 lease-in-the-pairs-namespace:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
@@ -664,7 +664,7 @@ route-answer-alone-counts:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': 'expect_json: { pointer: /status, equals: done }'
   says:
-    - '36: warning: pairs[0].route[0].webhook.read: the switch is not read back, so that a lost answer needs an operator; add read'
+    - '36: warning: pairs[0].route[0].webhook.read: the switch is not read back, so that a lost answer needs an operator; add read, if the provider has a call for it'
 route-check-by-resolvers-alone:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
@@ -714,7 +714,7 @@ route-not-read-back:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     "          read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n": ''
   says:
-    - '36: warning: pairs[0].route[0].webhook.read: the switch is not read back, so that any 2xx counts as done, and a lost answer needs an operator; add read'
+    - '36: warning: pairs[0].route[0].webhook.read: the switch is not read back, so that any 2xx counts as accepted, and a lost answer needs an operator; add read, or else expect_text'
 route-outside-its-zone:
   change:
     'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.2.0.53:53', zone: example.net, name: nexus.example.org., to: [10.2.0.20], from: [10.1.0.20], key_name: k, tsig: 'file:@DIR@/secrets/tsig' }"
@@ -854,12 +854,12 @@ template-variable-not-closed:
   change:
     'secret: file:@DIR@/secrets/lb-hook': "secret: file:@DIR@/secrets/lb-hook\n          body: { active: '{{site' }"
   says:
-    - '38: error: pairs[0].route[0].webhook.body: {{site}} is not a variable of a body; write one of pair, site, run, step, epoch, key, event, message, before, to'
+    - '38: error: pairs[0].route[0].webhook.body: {{site is not closed; write {{site}}'
 template-variable-unknown:
   change:
     'secret: file:@DIR@/secrets/lb-hook': "secret: file:@DIR@/secrets/lb-hook\n          body: { active: '{{sight}}', run: '{{run}}' }"
   says:
-    - '38: error: pairs[0].route[0].webhook.body: {{sight}} is not a variable of a body; write one of pair, site, run, step, epoch, key, event, message, before, to'
+    - '38: error: pairs[0].route[0].webhook.body: {{sight}} is not a variable of this webhook; write one of pair, site, run, step, epoch, key, event, message, before, to'
 text-where-a-number-belongs:
   change:
     'site_down_when: { at_least: 2, of: [service, control_plane] }': 'site_down_when: { at_least: two, of: [service, control_plane] }'
@@ -975,9 +975,9 @@ webhook-login-in-url:
     - '36: error: pairs[0].route[0].webhook.url: a login is written in clear text; write it below secret_headers or credentials, by reference'
 webhook-method-unknown:
   change:
-    'secret: file:@DIR@/secrets/lb-hook': "secret: file:@DIR@/secrets/lb-hook\n          method: post"
+    'secret: file:@DIR@/secrets/lb-hook': "secret: file:@DIR@/secrets/lb-hook\n          method: SEND"
   says:
-    - '38: error: pairs[0].route[0].webhook.method: "post" is not a known method; write one of POST, PUT, PATCH, GET, DELETE'
+    - '38: error: pairs[0].route[0].webhook.method: "SEND" is not a known method; write one of POST, PUT, PATCH, GET, DELETE'
 webhook-no-http:
   change:
     'url: ''https://lb.example.org/hooks/nexus''': 'url: ''ftp://lb.example.org/hooks/nexus'''

@@ -6,7 +6,7 @@ use understudy_core::{Step, StepResult};
 
 use crate::steps::{Gate, step};
 
-const MANUAL: &str =
+pub const MANUAL: &str =
     concat!(include_str!("../../../../docs/routes.md"), include_str!("../../../../docs/reference/routes.md"));
 
 /// The settings under `heading`, with the replacements of `instead`.

@@ -8,6 +8,7 @@ mod apis;
 mod bind;
 mod daemon;
 mod example;
+mod knot;
 mod kubernetes;
 mod power_dns;
 mod providers;

@@ -264,6 +264,7 @@ fn probe(name: &str, site: Site, domain: Domain, votes: bool) -> ProbePolicy {
         site,
         domain,
         votes,
+        host: None,
         uploads: false,
         period: secs(2),
         timeout: secs(1),

@@ -332,6 +332,8 @@ impl Sim<'_> {
             | Command::RepairCopy { .. }
             | Command::RevokeWrites { .. }
             | Command::MeasurePoints { .. } => {}
+            // Its route is always read back.
+            Command::ReadPublicName { .. } => {}
             Command::ReadWriters { .. } => return self.read_writers(),
             Command::Refence { input, .. } => self.refence(&input),
             Command::TakePoint { point, protected, epoch, .. } => self.request_point(point, protected, epoch),

@@ -14,6 +14,7 @@ pub fn probe(name: &str, domain: Domain) -> ProbePolicy {
         site: Site::Remote,
         domain,
         votes: true,
+        host: None,
         uploads: false,
         period: secs(1),
         timeout: secs(1),
