@@ -23,7 +23,7 @@ messages! {
     previous_page: "Previous", "上一页";
     next_page: "Next", "下一页";
     page_of(page, pages): "Page {page} of {pages}", "第 {page} 页，共 {pages} 页";
-    from_to(least, most): "{least} to {most}", "{least} 至 {most}";
+    time_range(least, most): "{least} to {most}", "{least} 至 {most}";
     results_up(up, all): "{up} of the last {all} probes were Up", "最近 {all} 次探测中有 {up} 次正常";
     watchdog_check_failed: "Self-check failed: no service is judged.", "自检失败：不对任何服务作判断。";
     heartbeat_failed: "The heartbeat is not delivered, so nobody may notice a dead daemon", "心跳无法送达，守护进程停止时可能无人察觉";

@@ -78,7 +78,9 @@ pub(super) fn check_method(lint: &mut Lint<'_>, method: &str, known: &[&str], at
 }
 
 pub(super) fn check_pattern(lint: &mut Lint<'_>, pattern: &str, at: &Key) {
-    if let Err(error) = regex::Regex::new(pattern) {
+    if pattern.is_empty() {
+        lint.error(at, "an empty pattern matches every answer", "write a pattern, or remove the key");
+    } else if let Err(error) = regex::Regex::new(pattern) {
         let error = error.to_string();
         let why = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
         lint.error(

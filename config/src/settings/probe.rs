@@ -86,6 +86,7 @@ impl Probe {
 /// The kind of a probe: one key of these.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "most probes are of the large kind, and settings are read once")]
 pub enum ProbeKind {
     /// One aspect of the pair's Nexus.
     Nexus(NexusAspect),

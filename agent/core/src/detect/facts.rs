@@ -60,9 +60,10 @@ impl Facts<'_> {
     }
 
     /// Whether a failed self-check makes the readings worthless for alerts, too. The only self-check of a switch may be its standby:
-    /// when that fails, the standby is down, and an alert that gets out shows that this machine is not cut off (L4).
+    /// when that fails, the standby is down, and an alert that gets out shows that this machine is not cut off (L4). That also holds
+    /// for the services that are watched beside the switch.
     pub fn distrusts_readings(&self) -> bool {
-        let is_only_standby = self.rules.plan.purpose == Purpose::Route
+        let is_only_standby = !self.rules.plan.purpose.is_failover()
             && matches!(&self.policy.self_checks[..], [only] if Some(&only.name) == self.rules.sites.local.as_ref());
         self.cause_of_doubt().is_some_and(|cause| !is_only_standby || !matches!(cause, FailureCause::SelfCheck(_)))
     }

@@ -68,6 +68,18 @@ fn one_failing_probe_is_reported_as_late_as_the_loss_of_all() {
 }
 
 #[test]
+fn a_failed_standby_of_a_switch_in_the_same_file_hides_no_outage() {
+    let mut policy = watched();
+    policy.pairs[0].sites.local = Some(policy.self_checks[0].name.clone());
+    let mut world = World::healthy(policy);
+
+    (world.fit, world.sees) = (DOWN, DEAD);
+    world.run(25);
+
+    assert!(world.durable().alert(Problem::Outage).is_some());
+}
+
+#[test]
 fn no_failover_is_shown_or_can_be_started() {
     let mut world = World::healthy(watched());
 

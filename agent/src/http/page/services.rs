@@ -41,7 +41,7 @@ pub(super) fn row(pair: &PairView, days: &Days, recent: &Recent, now: Now, reade
             span.time.number {
                 strong title=(language.response_time()) { (last.map_or("–".into(), |last| language.length(last.latency_ms.into()))) }
                 @if let Some((least, most)) = times().min().zip(times().max()) {
-                    span.soft.small { (language.from_to(language.length(least), language.length(most))) }
+                    span.soft.small { (language.time_range(language.length(least), language.length(most))) }
                 }
             }
             span.share.number { strong { (uptime.map_or("–".into(), percent)) } span.soft.small { (language.last_30_days()) } }

@@ -56,7 +56,6 @@ async fn knot_refuses_a_wrong_key_an_unknown_key_and_another_name() {
     {
         let (failure, message) = failed(update.run().await);
 
-        println!("{message}");
         assert_eq!(failure, Failure::Permanent, "{message}");
         assert!(message.contains("key"), "{message}");
     }
