@@ -58,11 +58,15 @@ fn allow_spellings(definition: &mut Value) {
             match keyword.as_str() {
                 "oneOf" => maps.extend(value.as_array_mut().into_iter().flatten()),
                 "properties" => {
+                    let is_request = value.get("method").is_some();
                     for (key, full) in value.as_object_mut().into_iter().flatten() {
                         match key.as_str() {
                             "expect" if full["items"]["type"] == "integer" => {
                                 let code = json!({ "type": ["integer", "string"] });
                                 or(full, json!({ "anyOf": [code, { "type": "array", "items": code }] }));
+                            }
+                            "headers" if is_request => {
+                                full["additionalProperties"] = json!({ "type": ["string", "integer", "boolean"] });
                             }
                             "pairs" => or(&mut full["items"], text.clone()),
                             key if LISTS.contains(&key) && full["type"] == "array" => or(full, full["items"].clone()),
