@@ -16,6 +16,7 @@ pub(crate) mod late_uploads;
 pub(crate) mod log;
 mod maven_metadata;
 pub(crate) mod nonce;
+mod pace;
 pub(crate) mod passwords;
 pub(crate) mod read_only;
 pub(crate) mod recovery;

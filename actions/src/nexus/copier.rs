@@ -9,11 +9,12 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use understudy_clients::clock;
 use understudy_clients::nexus::assets::Asset;
-use understudy_clients::nexus::copy::Upload;
+use understudy_clients::nexus::copy::{CopyError, Upload};
 use understudy_clients::nexus::{Downloaded, FileInfo, NexusApi, NexusError};
 
 use super::blobs::Searched;
 use super::maven_metadata;
+use super::pace::{Lookup, Pace};
 use super::uploads::{Uploads, Wanted, confirmed};
 use crate::context::state_file::{append_line, save};
 use crate::nexus::App;
@@ -26,9 +27,6 @@ const SLACK: SignedDuration = SignedDuration::from_secs(5);
 /// The timeout for one file, which may be several gigabytes over a slow link.
 const FILE_WITHIN: Duration = Duration::from_secs(3600);
 
-/// This many files are copied concurrently.
-pub(super) const AT_ONCE: usize = 8;
-
 /// A deploy writes Maven's metadata within this time after its last file.
 const DEPLOY_WITHIN: SignedDuration = SignedDuration::from_secs(60);
 
@@ -38,7 +36,7 @@ const METADATA_ROUNDS: usize = 3;
 pub(super) const MAY_LACK_VERSIONS: &str =
     "it may lack copied versions: run the task \"Repair - Rebuild Maven repository metadata\"";
 
-/// The file of the run that names each file before it is replaced. One that a user writes meanwhile is kept, and listed as not copied.
+/// The file of the run that names each file before it is replaced.
 pub(super) const REPLACED: &str = "replaced-files.txt";
 
 /// The result for one file.
@@ -98,6 +96,7 @@ pub(super) struct Copier<'a> {
     pub ctx: &'a Context,
     pub from: App<'a>,
     pub to: App<'a>,
+    pub pace: Pace,
 }
 
 impl<'a> Copier<'a> {
@@ -106,7 +105,12 @@ impl<'a> Copier<'a> {
             Ok(api) => Ok(App { api, ..app }),
             Err(error) => Err(StepError::permanent(error.to_string())),
         };
-        Ok(Self { ctx, from: prepared(from)?, to: prepared(target.app().await?)? })
+        Ok(Self { ctx, from: prepared(from)?, to: prepared(target.app().await?)?, pace: Pace::new() })
+    }
+
+    /// What the target has at `path` now.
+    pub(super) async fn at_target(&self, path: &str) -> Result<Option<FileInfo>, NexusError> {
+        self.pace.timed(Lookup::Path, self.to.api.known(path)).await
     }
 
     /// Copies one file, unless the target has anything but `replaced` at its path by then.
@@ -120,36 +124,45 @@ impl<'a> Copier<'a> {
         if upload == Upload::Unsupported {
             return Ok(Outcome::Left("only the client of its format can upload it".into()));
         }
-        let original = match content(from, path).await? {
-            Ok(original) => original,
-            Err(outcome) => return Ok(outcome),
+        let _turn = self.pace.turn_for(asset.file_size).await;
+        let begin = || from.begin_copy(to, (path, upload), FILE_WITHIN);
+        let begun = match begin().await {
+            // The source may only have closed a connection that waited for the target.
+            Err(CopyError::Source(NexusError::Broken { .. })) => match content(from, path).await? {
+                Ok(_) => begin().await,
+                Err(outcome) => return Ok(outcome),
+            },
+            begun => begun,
         };
+        let copy = match begun {
+            Ok(copy) => copy,
+            Err(CopyError::Source(error @ NexusError::Broken { .. })) => return Err(failed("copy a file")(error)),
+            Err(CopyError::Source(error)) => return not_downloaded(error),
+            Err(CopyError::Target(error)) => return not_uploaded(error),
+        };
+        let original = copy.content.clone();
         // A source that takes writes may have got another content since the search.
-        if asset.checksum.matches(&original) == Some(false)
-            && from.known(path).await.map_err(failed("look for a file"))?.and_then(|now| now.sha1).as_ref()
-                != Some(&original.sha1)
-        {
+        if asset.checksum.matches(&original) == Some(false) && copy.stored_sha1.as_ref() != Some(&original.sha1) {
             return Ok(Outcome::Left("its content is not the one that was uploaded".into()));
+        }
+        let permit = self.ctx.gate.permit().await?;
+        match self.at_target(path).await {
+            Ok(now) if now.as_ref() == replaced => {}
+            Ok(_) => return Ok(Outcome::ChangedAtBoth),
+            Err(error) => return not_uploaded(error),
         }
         if replaced.is_some() {
             let path = on_one_line(path);
             tracing::info!(pair = self.ctx.pair.name, "replacing {path} at {}", self.to.site.name());
             append_line(&self.ctx.folder_of(self.ctx.input.run.as_str()).join(REPLACED), &path)?;
         }
-        match from.copy_to((to, replaced), path, (upload, &original), FILE_WITHIN, self.ctx.gate.permit().await?).await
-        {
-            Ok(false) => Ok(Outcome::ChangedAtBoth),
-            Ok(true) if content(to, path).await?.is_ok_and(|copy| copy == original) => {
-                Ok(Outcome::Copied { has_replaced: replaced.is_some() })
-            }
-            Ok(true) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
-            // Nexus answers 500 to a package that it cannot parse.
-            Err(NexusError::Status { status, reply, .. }) if status.as_u16() <= 500 => {
-                Ok(Outcome::Left(format!("it was refused with {status}{reply}")))
-            }
-            Err(NexusError::NoPermit(expired)) => Err(expired.into()),
-            Err(error) => Err(failed("copy a file")(error)),
+        if let Err(error) = copy.finish(permit).await {
+            return not_uploaded(error);
         }
+        Ok(match content(to, path).await? {
+            Ok(stored) if stored == original => Outcome::Copied { has_replaced: replaced.is_some() },
+            _ => Outcome::Left("it was uploaded, but a download of this path differs".into()),
+        })
     }
 
     /// The next batch of `uploads` at `site`. Warns once if they come from Nexus' own list.
@@ -231,15 +244,34 @@ pub(super) async fn content(api: &NexusApi, path: &str) -> Result<Result<Downloa
         Err(NexusError::Broken { .. }) => api.download(path, u64::MAX).await,
         downloaded => downloaded,
     };
-    Ok(match downloaded {
-        Ok(content) => Ok(content),
-        Err(NexusError::Status { status: http::StatusCode::NOT_FOUND, .. }) => Err(Outcome::NotNeeded),
-        Err(NexusError::Broken { .. }) => Err(Outcome::Left("its content was lost in the outage".into())),
-        Err(NexusError::Status { status, .. }) if status.as_u16() <= 500 => {
-            Err(Outcome::Left(format!("its download fails with {status}")))
+    match downloaded {
+        Ok(content) => Ok(Ok(content)),
+        Err(error) => not_downloaded(error).map(Err),
+    }
+}
+
+/// The outcome if `error` concerns only this file.
+fn not_downloaded(error: NexusError) -> Result<Outcome, StepError> {
+    match error {
+        NexusError::Status { status: http::StatusCode::NOT_FOUND, .. } => Ok(Outcome::NotNeeded),
+        NexusError::Broken { .. } => Ok(Outcome::Left("its content was lost in the outage".into())),
+        NexusError::Status { status, .. } if status.as_u16() <= 500 => {
+            Ok(Outcome::Left(format!("its download fails with {status}")))
         }
-        Err(error) => return Err(failed("download a file")(error)),
-    })
+        error => Err(failed("download a file")(error)),
+    }
+}
+
+/// The same for an error of the target.
+fn not_uploaded(error: NexusError) -> Result<Outcome, StepError> {
+    match error {
+        // Nexus answers 500 to a package that it cannot parse.
+        NexusError::Status { status, reply, .. } if status.as_u16() <= 500 => {
+            Ok(Outcome::Left(format!("it was refused with {status}{reply}")))
+        }
+        NexusError::NoPermit(expired) => Err(expired.into()),
+        error => Err(failed("copy a file")(error)),
+    }
 }
 
 pub(super) fn on_one_line(path: &str) -> String {

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::hash::BuildHasher;
 use std::time::Duration;
 
-use futures::{StreamExt, stream};
+use futures::StreamExt;
 use jiff::Timestamp;
 use tokio::time::Instant;
 use understudy_clients::clock;
@@ -19,7 +19,7 @@ use understudy_core::{Doubt, Note};
 
 use super::blobs::Searched;
 use super::copier::{
-    AT_ONCE, Copier, MAY_LACK_VERSIONS, Outcome, REPLACED, Totals, ahead, by_clock_of, content, failed, since_then,
+    Copier, MAY_LACK_VERSIONS, Outcome, REPLACED, Totals, ahead, by_clock_of, content, failed, since_then,
 };
 use super::divergence::Divergence;
 use super::maven_metadata;
@@ -135,7 +135,7 @@ async fn copy_all(
     [diverged, shared_until]: [Timestamp; 2],
     mode: Carry,
 ) -> Result<Totals, StepError> {
-    let Copier { ctx, from, to } = copier;
+    let Copier { ctx, from, to, pace } = copier;
     let (wanted, at_target) = (since_then(&from.api, diverged).await?, by_clock_of(&to.api, shared_until).await?);
     // Only a Nexus that was read-only has nothing new in the directories that are done.
     let searched = ctx.noted(SEARCHED)?.filter(|_| ctx.has_noted(ctx.input.step, UNCHANGING)).unwrap_or_default();
@@ -151,7 +151,7 @@ async fn copy_all(
                 (asset.name(), uploads.format_of(&asset) == "maven2", uploads.upload_of(&asset));
             (path, is_maven, take(copier, asset, upload, (mode, at_target)).await)
         };
-        let mut files = stream::iter(batch).map(take).buffer_unordered(AT_ONCE);
+        let mut files = pace.run(batch.into_iter().map(take));
         while let Some((path, is_maven, outcome)) = files.next().await {
             sum.add(&path, &if is_maven { maven.note(&path, outcome?) } else { outcome? })?;
             let Totals { copied, there, left, .. } = &sum;
@@ -223,7 +223,7 @@ async fn take(
     let Some(asset) = confirmed(&copier.from.api, asset).await.map_err(failed("look for a file"))? else {
         return Ok(Outcome::NotNeeded);
     };
-    let known = to.known(path).await.map_err(failed("look for a file"))?;
+    let known = copier.at_target(path).await.map_err(failed("look for a file"))?;
     match &known {
         // After a crash Nexus may report the right checksum of a file whose content is lost.
         Some(FileInfo { sha1: Some(sha1), .. }) if Some(sha1) == asset.checksum.sha1.as_ref() => {

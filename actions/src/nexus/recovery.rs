@@ -9,20 +9,21 @@ use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use futures::{StreamExt, stream};
+use futures::StreamExt;
 use jiff::Timestamp;
 use serde_json::json;
 use understudy_clients::clock;
 use understudy_clients::nexus::assets::Asset;
 use understudy_clients::nexus::copy::Upload;
 use understudy_clients::nexus::maven::METADATA;
-use understudy_clients::nexus::{NexusApi, NexusError, paths};
+use understudy_clients::nexus::{NexusError, paths};
 use understudy_clients::text::brief;
 use understudy_core::note::INCOMPLETE;
 
 use super::blobs::Searched;
-use super::copier::{AT_ONCE, Copier, MAY_LACK_VERSIONS, Outcome, Totals, failed, on_one_line};
+use super::copier::{Copier, MAY_LACK_VERSIONS, Outcome, Totals, failed, on_one_line};
 use super::maven_metadata::{self, Recovered};
+use super::pace::Lookup;
 use super::uploads::{Uploads, Wanted, confirmed};
 use crate::context::estimate::{Estimate, size};
 use crate::context::state_file::{append_line, save};
@@ -34,9 +35,6 @@ use crate::{Context, Site, StepDone, StepError};
 /// The files of the run: the names of what production lacks, and of what was not copied.
 const MISSING: &str = "missing-files.txt";
 const LEFT: &str = "not-recovered.txt";
-
-/// Production is asked for this many files at once.
-const SEARCHED_AT_ONCE: usize = 2;
 
 /// What a file needs on the volume beside its content: its properties, and the rest of a block.
 const OVERHEAD: u64 = 8192;
@@ -219,7 +217,7 @@ impl Recovery<'_> {
             }
             files.retain(|one| self.request.includes(&one.name()));
             let compare = |one: Asset| async move { (one.name(), self.compare(one).await) };
-            let mut compared = stream::iter(files).map(compare).buffer_unordered(SEARCHED_AT_ONCE);
+            let mut compared = self.copier.pace.run(files.into_iter().map(compare));
             while let Some((name, result)) = compared.next().await {
                 match result.map_err(failed("look for a file"))? {
                     Ok(one) => {
@@ -237,12 +235,11 @@ impl Recovery<'_> {
 
     /// The file if production lacks it; otherwise why it is not copied.
     async fn compare(&self, asset: Asset) -> Result<Result<Asset, Outcome>, NexusError> {
-        let Copier { from, to, .. } = &self.copier;
-        if is_indexed(&to.api, &asset).await == Some(true) {
+        if is_indexed(&self.copier, &asset).await == Some(true) {
             return Ok(Err(Outcome::IsThere));
         }
-        let Some(asset) = confirmed(&from.api, asset).await? else { return Ok(Err(Outcome::NotNeeded)) };
-        Ok(match to.api.known(&asset.name()).await {
+        let Some(asset) = confirmed(&self.copier.from.api, asset).await? else { return Ok(Err(Outcome::NotNeeded)) };
+        Ok(match self.copier.at_target(&asset.name()).await {
             Ok(None) if self.is_of_replaced_file(&asset).await? => {
                 Err(Outcome::Left("it belongs to a file that has another content now".into()))
             }
@@ -262,7 +259,7 @@ impl Recovery<'_> {
         let mut file = name.as_str();
         while let Some((rest, "md5" | "sha1" | "sha256" | "sha512" | "asc" | "sig")) = file.rsplit_once('.') {
             file = rest;
-            if let Some(now) = self.copier.to.api.known(file).await.or_else(unless_answered)? {
+            if let Some(now) = self.copier.at_target(file).await.or_else(unless_answered)? {
                 let then = self.copier.from.api.known(file).await.or_else(unless_answered)?;
                 return Ok(then.is_none_or(|then| then.sha1 != now.sha1));
             }
@@ -301,8 +298,7 @@ impl Recovery<'_> {
             };
             Ok::<_, StepError>((asset.name(), outcome))
         };
-        let (mut copies, estimate, mut done) =
-            (stream::iter(self.found()?).map(copy).buffer_unordered(AT_ONCE), Estimate::since(0), 0);
+        let (mut copies, estimate, mut done) = (self.copier.pace.run(self.found()?.map(copy)), Estimate::since(0), 0);
         while let Some(copied) = copies.next().await {
             match copied? {
                 (_, None) => continue,
@@ -325,7 +321,7 @@ impl Recovery<'_> {
     }
 
     async fn correct_metadata(&self, sum: &mut Totals) -> Result<(), StepError> {
-        let Copier { ctx, from, to } = &self.copier;
+        let Copier { ctx, from, to, .. } = &self.copier;
         let (began, mut written, mut done) = (clock::timestamp(), BTreeSet::new(), 0);
         // A snapshot gets into its list once it has its own metadata.
         for is_list in [false, true] {
@@ -364,9 +360,10 @@ fn unless_answered<T>(error: NexusError) -> Result<Option<T>, NexusError> {
 
 /// Whether the search finds the file, and the database confirms that. A HEAD request would count as its download, and a whole
 /// repository would then be spared by every policy about unused files.
-async fn is_indexed(api: &NexusApi, asset: &Asset) -> Option<bool> {
-    let found = api.search(&[("repository", &asset.repository), ("sha1", asset.checksum.sha1.as_ref()?)]).await.ok()?;
-    let now = api.asset(found.iter().find(|one| one.path == asset.path)?.id.as_ref()?).await.ok()??;
+async fn is_indexed(Copier { to, pace, .. }: &Copier<'_>, asset: &Asset) -> Option<bool> {
+    let query = [("repository", asset.repository.as_str()), ("sha1", asset.checksum.sha1.as_ref()?)];
+    let found = pace.timed(Lookup::Search, to.api.search(&query)).await.ok()?;
+    let now = to.api.asset(found.iter().find(|one| one.path == asset.path)?.id.as_ref()?).await.ok()??;
     Some(now.path == asset.path && now.checksum.sha1 == asset.checksum.sha1)
 }
 

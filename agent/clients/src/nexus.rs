@@ -223,6 +223,27 @@ pub struct Downloaded {
     pub sha1: String,
 }
 
+/// The size and the digests of a file, while it is received.
+#[derive(Default)]
+struct Digests {
+    bytes: u64,
+    sha256: Sha256,
+    sha1: Sha1,
+}
+
+impl Digests {
+    fn update(&mut self, chunk: &[u8]) {
+        self.bytes += chunk.len() as u64;
+        self.sha256.update(chunk);
+        self.sha1.update(chunk);
+    }
+
+    fn finish(self) -> Downloaded {
+        let Self { bytes, sha256, sha1 } = self;
+        Downloaded { bytes, sha256: HEXLOWER.encode(&sha256.finalize()), sha1: HEXLOWER.encode(&sha1.finalize()) }
+    }
+}
+
 #[derive(Debug, Deserialize)]
 struct Freeze {
     frozen: bool,
@@ -447,24 +468,18 @@ impl NexusApi {
     pub async fn known(&self, artifact: &str) -> Result<Option<FileInfo>, NexusError> {
         let answer = self.call(artifact, self.of_artifact(Method::HEAD, artifact), MAX_ANSWER).await;
         let Some(answer) = unless(StatusCode::NOT_FOUND, answer)? else { return Ok(None) };
-        let tag = answer.headers.get(ETAG).and_then(|value| value.to_str().ok());
-        let sha1 = tag.map(|tag| tag.trim_matches('"').to_owned()).filter(|tag| is_sha1(tag));
-        Ok(Some(FileInfo { sha1, last_modified: time_in(&answer.headers, LAST_MODIFIED) }))
+        Ok(Some(FileInfo { sha1: sha1_in(&answer.headers), last_modified: time_in(&answer.headers, LAST_MODIFIED) }))
     }
 
     /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digests.
     pub async fn download(&self, artifact: &str, limit: u64) -> Result<Downloaded, NexusError> {
-        let mut sha256 = Sha256::new();
-        let mut sha1 = Sha1::new();
-        let mut bytes = 0;
+        let mut digests = Digests::default();
         let mut beginning = Vec::new();
         let request = self.of_artifact(Method::GET, artifact);
         let take = |chunk: &[u8]| {
-            sha256.update(chunk);
-            sha1.update(chunk);
+            digests.update(chunk);
             beginning.extend(chunk.iter().take(MAX_REFUSAL - beginning.len()));
-            bytes += chunk.len() as u64;
-            bytes <= limit
+            digests.bytes <= limit
         };
         let head = self.downloads.stream(request, take).await.map_err(|error| broken(error, artifact))?;
         let is_whole = head.whole;
@@ -472,7 +487,7 @@ impl NexusApi {
         if !is_whole {
             return Err(NexusError::Garbled { what: artifact.into(), why: format!("it is longer than {limit} bytes") });
         }
-        Ok(Downloaded { bytes, sha256: HEXLOWER.encode(&sha256.finalize()), sha1: HEXLOWER.encode(&sha1.finalize()) })
+        Ok(digests.finish())
     }
 
     /// The content of the small file `REPOSITORY/PATH`.
@@ -696,8 +711,10 @@ fn broken(error: HttpError, artifact: &str) -> NexusError {
     }
 }
 
-fn is_sha1(tag: &str) -> bool {
-    tag.len() == 40 && tag.bytes().all(|byte| byte.is_ascii_hexdigit())
+/// The SHA-1 that the database has for a file, from the answer to a request of it.
+fn sha1_in(headers: &HeaderMap) -> Option<String> {
+    let tag = headers.get(ETAG)?.to_str().ok()?.trim_matches('"');
+    (tag.len() == 40 && tag.bytes().all(|byte| byte.is_ascii_hexdigit())).then(|| tag.to_owned())
 }
 
 /// What the `Server` header of a Nexus begins with.

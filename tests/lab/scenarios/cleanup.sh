@@ -5,6 +5,8 @@
 #   recover   `inspect --recover` brings them back while users work
 #   restore   a restore to that point keeps them, and builds behind Traefik go on without `mvn -U`
 #   moves     so do they after a failover and a return
+#
+# `speed` runs only if it is named. It times the recovery of LAB_FILES (1,000) files of LAB_FILE_BYTES (3,000) beside curl.
 # shellcheck shell=bash disable=SC2154,SC2034,SC2016 # the variables are those of tests/lab/lab; the quoted ones are jq's
 
 builds=$LAB/builds
@@ -14,7 +16,7 @@ maven_deploy=org.apache.maven.plugins:maven-deploy-plugin:3.1.1
 with_cleanup() { # [PART...]
   local part parts=("$@")
   [ $# -gt 0 ] || parts=(delete recover restore moves)
-  for part in "${parts[@]}"; do declare -F "cleanup_$part" >/dev/null || die "no part $part: delete recover restore moves"; done
+  for part in "${parts[@]}"; do declare -F "cleanup_$part" >/dev/null || die "no part $part: delete recover restore moves speed"; done
   if [ $# -eq 0 ] || [ ! -e "$LAB" ]; then up_with_builds; fi
   for part in "${parts[@]}"; do
     scenario="cleanup $part"
@@ -128,6 +130,50 @@ cleanup_recover() {
   expect "the metadata has the later release, and all versions" test "$(listed_versions)" = "3.0 $(echo 1.{1..100}) 2.0 3.0"
   expect "Maven resolves a range of the old versions" resolves '[1.40,1.50]'
   expect "and the later one" resolves 3.0
+}
+
+# Curl does what the manual describes for a single file: it downloads from an inspection, and uploads to production. Each of the two
+# reads from a Nexus that has just started. The time of the recovery includes the search for the missing files.
+cleanup_speed() {
+  local count=${LAB_FILES:-1000} bytes=${LAB_FILE_BYTES:-3000} repository=speed-$EPOCHSECONDS files=$builds/speed
+  local production=http://a:$port/repository/$repository point since by_curl ours round_trip
+  rm -rf "$files"; mkdir -p "$files/sent"
+  head -c $((count * bytes)) /dev/urandom | split -b "$bytes" -d -a 7 - "$files/sent/"
+  ls "$files/sent" >"$files/names"
+  expect "a gets a repository" make_raw "$repository"
+  expect "users upload $count files" in_parallel upload-file "$files/sent" "$production"
+  expect "the present is pinned" understudy_ pin now --reason "before the deletion"
+  point=$(seen '[.history.points[] | select(.pinned)][-1] | "understudy-point-\(.point)"' | jq -r .)
+  expect "the repository is deleted" admin_curl -X DELETE "http://a:$port/service/rest/v1/repositories/$repository"
+  expect "and created again" make_raw "$repository"
+  expect "curl gets one of its own" make_raw "$repository-curl"
+
+  expect "the point is opened" understudy_ inspect "$point" --for 1h --wait
+  forward_as_shown
+  soon 30 "its Nexus answers" admin_curl http://localhost:8081/service/rest/v1/status
+  since=$(date +%s%3N)
+  expect "curl downloads the files" in_parallel output "$files/fetched" "http://localhost:8081/repository/$repository"
+  expect "and uploads them" in_parallel upload-file "$files/fetched" "$production-curl"
+  by_curl=$(($(date +%s%3N) - since))
+  stop_part users/port-forward
+  expect "the inspection is abandoned" understudy_ abandon "$(seen .run.id | jq -r .)" --reason "done"
+  soon 200 "and removed" seen '.run.phase.phase == "ended"'
+
+  expect "the files are recovered" understudy_ inspect "$point" --recover "$repository" --wait
+  ours=$(understudy_ report --json | jq -e '.steps[] | select(.step == "hold") | .took_ms')
+  expect "users download them" in_parallel output "$files/back" "$production"
+  expect "each has its content" diff -r "$files/sent" "$files/back"
+  expect "the point is unpinned" understudy_ unpin "$pair" "$point"
+  round_trip=$(admin_curl -w '%{time_connect}' "http://a:$port/service/rest/v1/status")
+  say "  $count files of $bytes bytes, round trip $round_trip s: curl $by_curl ms, the recovery $ours ms"
+  expect "the recovery takes at most 1.5 times as long as curl" test $((2 * ours)) -le $((3 * by_curl))
+}
+make_raw() { # NAME
+  post_json rest/v1/repositories/raw/hosted "$(jq -n --arg name "$1" '{ $name, online: true,
+    storage: { blobStoreName: "default", strictContentTypeValidation: false, writePolicy: "ALLOW" } }')"
+}
+in_parallel() { # upload-file|output FOLDER URL
+  sed "s|.*|$1 $2/&\nurl $3/&|" "$builds/speed/names" | admin_curl -m 3600 -H Expect: --parallel --parallel-immediate --parallel-max 8 --create-dirs -K -
 }
 
 # Runs COMMAND while builds run in a loop, and while the status of a file is asked for five times a second.

@@ -143,16 +143,20 @@ async fn a_real_nexus_stores_nothing_of_a_copy_that_is_broken_off() {
 
     for (path, bytes) in [("raw-hosted/small", 10), ("raw-hosted/large", 5 << 20)] {
         nexus.send(Method::PUT, &format!("repository/{path}"), Some("x".repeat(bytes))).await;
-        let (content, known) = (api.download(path, u64::MAX).await.unwrap(), api.known(path).await.unwrap());
+        let content = api.download(path, u64::MAX).await.unwrap();
+        let begin = || api.begin_copy(&api, (path, Upload::Put), within);
 
-        // The first copy expects a free path, as if a user had uploaded the file since.
-        for (replaced, is_copied) in [(None, false), (known.as_ref(), true)] {
-            let permit = Permit::until(Instant::now() + within);
-            let copied = api.copy_to((&api, replaced), path, (Upload::Put, &content), within, permit).await;
+        let held = begin().await.unwrap();
+        assert_eq!((&held.content, held.stored_sha1.as_ref()), (&content, Some(&content.sha1)), "{path}");
+        nexus.send(Method::PUT, &format!("repository/{path}"), Some("a user's".into())).await;
+        drop(held);
+        assert_eq!(api.content(path).await.unwrap(), "a user's", "{path}");
 
-            assert_eq!(copied.unwrap(), is_copied, "{path}");
-            assert_eq!(api.download(path, u64::MAX).await.unwrap(), content, "{path}");
-        }
+        nexus.send(Method::PUT, &format!("repository/{path}"), Some("x".repeat(bytes))).await;
+        let held = begin().await.unwrap();
+        nexus.send(Method::DELETE, &format!("repository/{path}"), None).await;
+        held.finish(Permit::until(Instant::now() + within)).await.unwrap();
+        assert_eq!(api.download(path, u64::MAX).await.unwrap(), content, "{path}");
     }
 }
 

@@ -1,5 +1,5 @@
-//! Copies a file from one Nexus to another, with the upload method of its repository format. Start reading at
-//! [`Upload::of`].
+//! Copies a file from one Nexus to another, with the upload method of its repository format. The source is read once. Start reading
+//! at [`NexusApi::begin_copy`].
 //!
 //! # Source
 //! `service/rest/v1/formats/upload-specs` of Nexus. `docs/compatibility.md` says which formats were tried.
@@ -8,19 +8,20 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use http::Method;
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, SizeHint};
-use tokio::sync::oneshot;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
-use super::{Downloaded, FileInfo, NexusApi, NexusError};
+use super::{Digests, Downloaded, NexusApi, NexusError, sha1_in};
 use crate::http::MAX_ANSWER;
 use crate::permit::Permit;
 
-/// More than one read of a connection returns.
-const HELD_BACK: u64 = 1 << 20;
+/// The upload begins once so much has been read. A smaller file is therefore checked before anything of it is sent.
+const READ_AHEAD: usize = 256 << 10;
 
 /// How a file gets into a hosted repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,107 +59,169 @@ impl Upload {
     }
 }
 
-impl NexusApi {
-    /// Streams `REPOSITORY/PATH` from this Nexus to `other`, within `within`. Returns false if a user has written that path meanwhile.
+/// Which Nexus has failed.
+#[derive(Debug)]
+pub enum CopyError {
+    Source(NexusError),
+    Target(NexusError),
+}
+
+/// A file that was read completely, and of which the target lacks the end. If this is dropped, the target stores nothing.
+///
+/// Nexus has no conditional write. So this is the last moment to check the content, and whether a user has written the path.
+pub struct HeldCopy<'a> {
+    /// What was read.
+    pub content: Downloaded,
+    /// The SHA-1 that the database of the source had for the file at that moment.
+    pub stored_sha1: Option<String>,
+    end: Bytes,
+    pieces: mpsc::Sender<Piece>,
+    request: Pin<Box<dyn Future<Output = Result<(), NexusError>> + Send + 'a>>,
+}
+
+impl HeldCopy<'_> {
+    /// Sends the end of the file, so that the target stores it.
     ///
-    /// Nexus has no conditional write. So the end of the file is held back until `other` has shown that it still has `replaced`.
-    ///
-    /// - `content`: its size and digest, from an earlier download.
     /// - `permit`: covers the start. The caller must cancel the copy when it loses the lease.
-    pub async fn copy_to(
-        &self,
-        (other, replaced): (&NexusApi, Option<&FileInfo>),
-        artifact: &str,
-        (upload, content): (Upload, &Downloaded),
-        within: Duration,
-        permit: Permit,
-    ) -> Result<bool, NexusError> {
+    pub async fn finish(self, permit: Permit) -> Result<(), NexusError> {
         permit.time_or("the lease leaves no time for the upload")?;
-        let source = self.downloads.clone().within(within);
-        let (status, headers, file) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
-        self.check_status(artifact, status, &headers, &[]).await?;
-        let ((is_near_end, near_end), (may_end, held)) = (oneshot::channel(), oneshot::channel());
-        let body = HeldBack { file, left: content.bytes, is_near_end: Some(is_near_end), held: Some(held) };
-        let until_changed = async {
-            if near_end.await.is_ok() && other.known(artifact).await?.as_ref() != replaced {
-                return Ok(false);
-            }
-            may_end.send(()).ok();
-            std::future::pending().await
+        let Self { end, pieces, request, .. } = self;
+        let send = async {
+            // If the upload has ended already, `request` says why.
+            drop(pieces.send(Piece { bytes: end, is_last: true }).await);
+            Ok(())
         };
-        tokio::select! {
+        tokio::try_join!(request, send).map(drop)
+    }
+}
+
+impl NexusApi {
+    /// Streams `REPOSITORY/PATH` from this Nexus to `target`, except for its end. The whole copy may take `within`.
+    pub async fn begin_copy<'a>(
+        &self,
+        target: &'a NexusApi,
+        (artifact, upload): (&'a str, Upload),
+        within: Duration,
+    ) -> Result<HeldCopy<'a>, CopyError> {
+        let deadline = Instant::now() + within;
+        let answer = self.downloads.pass_on(self.of_artifact(Method::GET, artifact)).await;
+        let (status, headers, mut file) = answer.map_err(|error| CopyError::Source(error.into()))?;
+        self.check_status(artifact, status, &headers, &[]).await.map_err(CopyError::Source)?;
+
+        let envelope = Envelope::of(upload, artifact);
+        let size = file.size_hint().exact().map(|size| size + (envelope.head.len() + envelope.tail.len()) as u64);
+        let (pieces, rest) = mpsc::channel(1);
+        let mut request = Box::pin(target.send_file(artifact, envelope.boundary, (rest, size), within));
+        let read = async {
+            let (mut digests, mut held) = (Digests::default(), BytesMut::from(envelope.head.as_bytes()));
+            let mut has_begun = false;
+            while let Some(frame) = timeout_at(deadline, file.frame()).await.map_err(|_| digests.bytes)? {
+                let frame = frame.map_err(|_| digests.bytes)?;
+                let Some(chunk) = frame.data_ref().filter(|chunk| !chunk.is_empty()) else { continue };
+                if !has_begun && held.len() >= READ_AHEAD {
+                    drop(pieces.send(Piece { bytes: Bytes::new(), is_last: false }).await);
+                    has_begun = true;
+                }
+                if has_begun {
+                    drop(pieces.send(Piece { bytes: held.split().freeze(), is_last: false }).await);
+                }
+                digests.update(chunk);
+                held.extend_from_slice(chunk);
+            }
+            // The connection has taken all but the end then, so little time passes between the caller's checks and the write.
+            drop(pieces.reserve().await);
+            held.extend_from_slice(envelope.tail.as_bytes());
+            Ok((digests.finish(), held.freeze()))
+        };
+        let (content, end) = tokio::select! {
             biased;
-            changed = until_changed => changed,
-            sent = other.send_file(artifact, (upload, content), reqwest::Body::wrap(body), within) => sent.map(|()| true),
-        }
+            ended = &mut request => {
+                let why = "it came before the file was sent".into();
+                return Err(CopyError::Target(ended.err().unwrap_or(NexusError::Garbled { what: artifact.into(), why })));
+            }
+            read = read => read.map_err(|received| CopyError::Source(NexusError::Broken { what: artifact.into(), received }))?,
+        };
+        Ok(HeldCopy { content, stored_sha1: sha1_in(&headers), end, pieces, request })
     }
 
+    /// The request begins with the first piece, which is either the whole file or empty.
+    ///
+    /// - `boundary`: set if the pieces are those of a form.
     async fn send_file(
         &self,
         artifact: &str,
-        (upload, content): (Upload, &Downloaded),
-        body: reqwest::Body,
+        boundary: Option<String>,
+        (mut rest, size): (mpsc::Receiver<Piece>, Option<u64>),
         within: Duration,
     ) -> Result<(), NexusError> {
+        let body = match rest.recv().await {
+            Some(Piece { bytes, is_last: true }) => bytes.into(),
+            _ => reqwest::Body::wrap(Pieces { rest, size, has_ended: false }),
+        };
         let target = self.endpoint.clone().within(within);
-        let Upload::Form(field) = upload else { return self.put(target, artifact, body).await };
+        let Some(boundary) = boundary else { return self.put(target, artifact, body).await };
         let repository = artifact.split('/').next().unwrap_or_default();
-        // The digest is a safe multipart boundary: no file contains its own digest.
-        let boundary = &content.sha256;
         let request = self
             .request(Method::POST, "service/rest/v1/components", &[("repository", repository)])
             .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
-            .body(form(body, content, field, &file_name(artifact, field)));
+            .body(body);
         self.checked(artifact, target.call(request, MAX_ANSWER).await?).await.map(drop)
     }
 }
 
-/// A file whose last [`HELD_BACK`] bytes wait for `held`. If its sender is dropped, the upload breaks off, and Nexus stores nothing.
-struct HeldBack {
-    file: reqwest::Body,
-    left: u64,
-    is_near_end: Option<oneshot::Sender<()>>,
-    held: Option<oneshot::Receiver<()>>,
+struct Piece {
+    bytes: Bytes,
+    is_last: bool,
 }
 
-impl Body for HeldBack {
-    type Data = Bytes;
-    type Error = Box<dyn std::error::Error + Send + Sync>;
+/// The body of a large upload. It fails if its sender is dropped before the last piece, so that no part is stored as a whole file.
+struct Pieces {
+    rest: mpsc::Receiver<Piece>,
+    size: Option<u64>,
+    has_ended: bool,
+}
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        let Self { file, left, is_near_end, held } = self.get_mut();
-        if let Some(waiting) = held.as_mut().filter(|_| *left <= HELD_BACK) {
-            is_near_end.take().map(|sender| sender.send(()));
-            let answer = ready!(Pin::new(waiting).poll(cx));
-            *held = None;
-            answer?;
+impl Body for Pieces {
+    type Data = Bytes;
+    type Error = &'static str;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
+        if self.has_ended {
+            return Poll::Ready(None);
         }
-        let frame = ready!(Pin::new(file).poll_frame(cx)).transpose()?;
-        *left = left.saturating_sub(frame.as_ref().and_then(Frame::data_ref).map_or(0, |data| data.len() as u64));
-        Poll::Ready(frame.map(Ok))
+        let piece = ready!(self.rest.poll_recv(cx)).ok_or("the copy was cancelled")?;
+        self.has_ended = piece.is_last;
+        Poll::Ready(Some(Ok(Frame::data(piece.bytes))))
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.file.size_hint()
+        self.size.map(SizeHint::with_exact).unwrap_or_default()
     }
 }
 
-/// `file` as the only field of a form.
-fn form(file: reqwest::Body, content: &Downloaded, field: &str, name: &str) -> reqwest::Body {
-    let boundary = &content.sha256;
-    let mut head = format!(
-        "--{boundary}\r\nContent-Disposition: form-data; name=\"{field}\"; filename=\"{name}\"\r\n\
-         Content-Type: application/octet-stream\r\n\r\n"
-    );
-    let mut tail = format!("\r\n--{boundary}--\r\n");
-    let mut left = content.bytes;
-    reqwest::Body::wrap(file.map_frame(move |frame| {
-        frame.map_data(|data| {
-            left = left.saturating_sub(data.len() as u64);
-            let tail = if left == 0 { std::mem::take(&mut tail) } else { String::new() };
-            Bytes::from([std::mem::take(&mut head).as_bytes(), &data, tail.as_bytes()].concat())
-        })
-    }))
+/// What stands before and after the file in its upload: nothing, or the rest of a form.
+#[derive(Default)]
+struct Envelope {
+    boundary: Option<String>,
+    head: String,
+    tail: String,
+}
+
+impl Envelope {
+    fn of(upload: Upload, artifact: &str) -> Self {
+        let Upload::Form(field) = upload else { return Self::default() };
+        // It is random, so that no file contains it.
+        let boundary = uuid::Uuid::new_v4().simple().to_string();
+        let name = file_name(artifact, field);
+        Self {
+            head: format!(
+                "--{boundary}\r\nContent-Disposition: form-data; name=\"{field}\"; filename=\"{name}\"\r\n\
+                 Content-Type: application/octet-stream\r\n\r\n"
+            ),
+            tail: format!("\r\n--{boundary}--\r\n"),
+            boundary: Some(boundary),
+        }
+    }
 }
 
 /// The file name for a form, without characters that would end the header.
@@ -170,31 +233,4 @@ fn file_name(artifact: &str, field: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn packages_are_uploaded_and_their_indexes_are_left_to_nexus() {
-        for (format, package, upload, index) in [
-            ("apt", "pool/a/a_1_all.deb", Upload::Form("apt.asset"), "dists/stable/InRelease"),
-            ("npm", "@s/a/-/a-1.0.0.tgz", Upload::Form("npm.asset"), "@s/a"),
-            ("helm", "a-1.0.0.tgz", Upload::Form("helm.asset"), "index.yaml"),
-            ("pypi", "packages/a/1/a-1.tar.gz", Upload::Form("pypi.asset"), "simple/a/"),
-            ("yum", "8/a-1.noarch.rpm", Upload::Put, "8/repodata/repomd.xml"),
-        ] {
-            assert_eq!((Upload::of(format, package), Upload::of(format, index)), (upload, Upload::Generated));
-        }
-        assert_eq!(Upload::of("docker", "v2/a/manifests/latest"), Upload::Unsupported);
-    }
-
-    #[tokio::test]
-    async fn a_form_holds_the_file_and_its_name_stays_in_its_header() {
-        let content = Downloaded { bytes: 5, sha256: "ab".into(), sha1: String::new() };
-
-        let body = form("bytes".into(), &content, "apt.asset", &file_name("r/pool/a\"\r\nb.deb", "apt.asset"));
-
-        let expected = "--ab\r\nContent-Disposition: form-data; name=\"apt.asset\"; filename=\"a___b.deb\"\r\n\
-                        Content-Type: application/octet-stream\r\n\r\nbytes\r\n--ab--\r\n";
-        assert_eq!(body.collect().await.unwrap().to_bytes(), expected);
-    }
-}
+mod tests;
