@@ -1,4 +1,4 @@
-//! How many files are copied at once: as many as production's Nexus takes without answering later.
+//! Decides how many files are copied at once, so that the copy does not slow down the Nexus that serves users.
 //!
 //! A long link needs many requests at once, and a busy Nexus few. Both show in the time of a small request: its fastest answer is the
 //! round trip, and the rest is time in a queue, where users wait too. Start reading at [`Pace::run`].
@@ -68,7 +68,7 @@ impl Pace {
         let answer = request.await;
         let (took, mut state) = (began.elapsed(), self.state());
         let fastest = &mut state.fastest[kind as usize];
-        // An error may not have crossed the link.
+        // A request can fail before it reaches Nexus, so the time of an error is no round trip.
         if answer.is_ok() {
             *fastest = Some(fastest.map_or(took, |fastest| fastest.min(took)));
         }
