@@ -49,7 +49,8 @@ async fn run(words: &[String]) -> anyhow::Result<()> {
     let [source, image] = [&source, &image].map(|info| Image { name, info });
     let (gate, snapshot, before) = (&Permits, "after", "before");
     let mut writer = to.writer(image, &Access::Sessions);
-    let (ranges, ()) = tokio::try_join!(
+    // A daemon knows the access before it copies.
+    let (ranges, _, ()) = tokio::try_join!(
         from.changed(Changes {
             image: source,
             at: Some(snapshot),
@@ -57,6 +58,7 @@ async fn run(words: &[String]) -> anyhow::Result<()> {
             detail: Detail::Bytes,
             progress: &drop
         }),
+        from.access(source),
         writer.begin(gate.permit().await?)
     )?;
     let (ranges, mut writer, began) = (&ranges, Some(writer), Instant::now());

@@ -4,7 +4,7 @@
 //! [`Transfer::copy`].
 
 use understudy_clients::rbd::blocks::{Blocks, MAX_RANGES};
-use understudy_clients::rbd::objects::{Image, Sum};
+use understudy_clients::rbd::objects::{CALLS_AT_ONCE, Image, Sum};
 use understudy_clients::rbd::writer::Writer;
 use understudy_clients::rbd::{Cli, RbdError};
 use understudy_clients::rbd_diff::{Block, Diff, Extent, total, union};
@@ -19,6 +19,9 @@ const BATCH: u64 = 32 << 20;
 
 /// The position is saved at most this many times, which limits both the journal and the work that is repeated.
 const SAVES: u64 = 200;
+
+/// The OSDs are asked for the checksums of about this many bytes at once.
+const COMPARED_AT_ONCE: u64 = 2 << 30;
 
 /// A copy keeps at most so many checksums for its comparison: 24 MiB.
 const MAX_SUMS: usize = 1 << 20;
@@ -252,13 +255,16 @@ impl Cursor {
     }
 
     async fn next_sums(&mut self, gate: &dyn Gatekeeper, object_bytes: u64) -> Result<Vec<Sum>, RbdError> {
-        let mut sums: Vec<_> = self.known.by_ref().take(MAX_RANGES).collect();
-        if let Some(last) = sums.last() {
-            self.show(gate);
-            self.read_until = last.range.end();
-            self.done += sums.iter().map(|sum| sum.range.length).sum::<u64>();
+        let (mut sums, end) = (Vec::new(), self.done + COMPARED_AT_ONCE);
+        let has_room = |sums: &[Sum], done: u64| sums.len() < CALLS_AT_ONCE * MAX_RANGES && done < end;
+        self.show(gate);
+        while has_room(&sums, self.done)
+            && let Some(sum) = self.known.next()
+        {
+            (self.read_until, self.done) = (sum.range.end(), self.done + sum.range.length);
+            sums.push(sum);
         }
-        while sums.len() < MAX_RANGES
+        while has_room(&sums, self.done)
             && let Some(block) = self.next().await?
         {
             sums.extend(Sum::of(&block, object_bytes));

@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
 speed() { # [MIB]
-  local mib=${1:-5120} by_rbd ours memory small_ms small_kib
+  local mib=${1:-5120} by_rbd ours memory small_ms small_kib scattered_percent
   scenario=speed
   export LAB_DELAY=${LAB_DELAY:-30} OSD_BYTES=$(((4096 + 2 * mib) << 20))
   if [ ! -e "$LAB/speed" ]; then
@@ -15,12 +15,14 @@ speed() { # [MIB]
   changed_image 512; copy_guards
   echo '| MiB | round trip, ms | rbd, s | copy and comparison, s | of that the copy | ratio | most MiB of memory |'
   scattered_image; time_copies 512 "64 in 4,096 ranges"
+  scattered_percent=$((100 * ours / by_rbd))
   changed_image $((mib / 10)); time_copies $((mib / 10))
   small_ms=$ours small_kib=$memory
   changed_image "$mib"; time_copies "$mib"
   # With less data, the start of the programs dominates, and the buffers do not fill.
   [ "$mib" -ge 5120 ] || { say "skipped: the limits, which need 5120 MiB"; return; }
-  expect "the copy and its comparison take at most 1.25 times as long as rbd" test $((4 * ours)) -le $((5 * by_rbd))
+  expect "the copy and its comparison take at most 1.1 times as long as rbd" test $((10 * ours)) -le $((11 * by_rbd))
+  expect "and at most 1.5 times for scattered changes" test "$scattered_percent" -le 150
   expect "ten times the data takes at most ten times as long" test "$ours" -le $((10 * small_ms))
   expect "and at most a quarter more memory" test $((memory > 0 && 4 * memory <= 5 * small_kib)) = 1
 }

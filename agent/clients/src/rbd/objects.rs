@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
+use futures::future::try_join_all;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use super::blocks::MAX_RANGES;
 pub use super::request::{Image, Pace, Unit};
 use super::request::{Op, Request};
 use super::{Cli, RbdError};
@@ -15,6 +17,9 @@ use crate::rbd_output::{Watcher, parse};
 
 /// Enough to list every object of an 8 TiB image.
 pub(super) const MAX_LIST: usize = 128 << 20;
+
+/// [`Cli::first_difference`] makes so many calls at once, of [`MAX_RANGES`] each.
+pub const CALLS_AT_ONCE: usize = 8;
 
 /// The checksum of a range within one object, as its OSD computes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,9 +82,18 @@ impl Cli<'_> {
 
     /// The offset of the first of `sums` that differs from what the OSDs have now. The image must not be striped.
     pub async fn first_difference(&self, image: Image<'_>, sums: &[Sum]) -> Result<Option<u64>, RbdError> {
-        if sums.is_empty() {
-            return Ok(None);
+        // Without the connection, each call is a process.
+        let at_once = if self.is_connected() { CALLS_AT_ONCE } else { 1 };
+        for some in sums.chunks(at_once * MAX_RANGES) {
+            let found = try_join_all(some.chunks(MAX_RANGES).map(|sums| self.difference_in(image, sums))).await?;
+            if let Some(offset) = found.into_iter().flatten().next() {
+                return Ok(Some(offset));
+            }
         }
+        Ok(None)
+    }
+
+    async fn difference_in(&self, image: Image<'_>, sums: &[Sum]) -> Result<Option<u64>, RbdError> {
         let ranges = sums.iter().map(|sum| (sum.range.offset, sum.range.end())).collect();
         let found: Vec<Option<u64>> =
             self.patient().read_by_helper(Op::RangeSums { ranges }.of(image), Duration::ZERO).await?;

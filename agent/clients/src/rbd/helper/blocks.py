@@ -9,7 +9,7 @@ import time
 from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from cluster import CephError, Scope, check, rados, rbd
-from window import WIDTH, Window
+from window import MANY, Window
 
 IN_FLIGHT = 10  # The objects that an export reads at once, as rbd does. Of smaller ranges it reads more.
 DIFF = b"rbd diff v1\n"
@@ -126,7 +126,7 @@ def export(scope: Scope) -> Iterator[bytes]:
     yield DIFF
     window = scope.enter_context(Window())
     for first, end in parts:
-        window.width = min(WIDTH, IN_FLIGHT * size // (end - first))
+        window.width = min(MANY, IN_FLIGHT * size // (end - first))
         yield from window.add(records, (first, end))
     yield from window.drain()
     yield b"e"

@@ -4,12 +4,14 @@
 import ctypes as c
 import errno
 import struct
+from itertools import groupby
 from typing import List, Optional, Tuple
 
 from cluster import CephError, Scope, check, rados
 from window import Window, paced
 
 BLOCK = 4096  # The smallest range that a file system discards.
+TOGETHER = 64  # The ranges of an object that one request to its OSD has.
 XXHASH64 = 1
 PRIMES = (0x9E3779B185EBCA87, 0xC2B2AE3D27D4EB4F, 0x165667B19E3779F9, 0x85EBCA77C2B2AE63)
 MASK = 2**64 - 1
@@ -46,18 +48,25 @@ def by_osd(io: c.c_void_p, name: bytes, offset: int, length: int, chunk: int) ->
 
 def range_sums(scope: Scope) -> List[Optional[int]]:
     """One sum for each range of bytes, which lies within one object. An object that does not exist has none."""
-    io, request = scope.data_pool(), scope.request
+    io, request, size = scope.data_pool(), scope.request, scope.request["object_bytes"]
+    rados.rados_create_read_op.restype = c.c_void_p
 
-    def of_range(one: List[int]) -> Optional[int]:
-        number, offset = divmod(one[0], request["object_bytes"])
-        try:
-            return by_osd(io, f"{request['prefix']}.{number:016x}".encode(), offset, one[1] - one[0], 0)[0]
-        except CephError as error:
-            if error.code != errno.ENOENT:
-                raise
-            return None
+    def of_object(some: Tuple[int, List[List[int]]]) -> List[Optional[int]]:
+        number, ranges = some
+        op, found = c.c_void_p(rados.rados_create_read_op()), [(c.create_string_buffer(12), c.c_int(-errno.EIO)) for _ in ranges]
+        for (first, end), (out, status) in zip(ranges, found):
+            place = c.c_uint64(first % size), c.c_size_t(end - first), c.c_size_t(0)
+            rados.rados_read_op_checksum(op, XXHASH64, bytes(8), c.c_size_t(8), *place, out, c.c_size_t(len(out)), c.byref(status))
+        result = rados.rados_read_op_operate(op, io, f"{request['prefix']}.{number:016x}".encode(), 0)
+        rados.rados_release_read_op(op)
+        if result == -errno.ENOENT:
+            return [None] * len(ranges)
+        check(min(result, *(status.value for _, status in found)), "checksum an object")
+        return [struct.unpack_from("<Q", out, 4)[0] for out, _ in found]
 
-    return list(Window().results(of_range, request["ranges"]))
+    by_object = ((number, list(ranges)) for number, ranges in groupby(request["ranges"], lambda one: one[0] // size))
+    requests = ((number, ranges[at:at + TOGETHER]) for number, ranges in by_object for at in range(0, len(ranges), TOGETHER))
+    return [one for some in Window().results(of_object, requests) for one in some]
 
 
 def sums(scope: Scope) -> List[List[int]]:

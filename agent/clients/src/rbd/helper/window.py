@@ -8,12 +8,13 @@ from itertools import takewhile
 from typing import Any, Callable, Deque, Dict, Iterable, Iterator, List, Tuple
 
 WIDTH = 64  # Requests of 1 MiB then fill 10 Gbit/s at 50 ms.
+MANY = 256  # Of small requests, whose time is all round trips.
 ABSENT_COST = 65536  # What a missing object counts as, for the rate limit.
 
 
 class Window(ThreadPoolExecutor):
     def __init__(self, width: int = WIDTH) -> None:
-        super().__init__(WIDTH)
+        super().__init__(MANY)
         self.width = width
         self.waiting: Deque[Any] = deque()
 

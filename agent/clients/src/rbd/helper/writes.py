@@ -10,7 +10,7 @@ from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from blocks import DIFF
 from cluster import CephError, Scope, check, rados, rbd
-from window import Window, paced
+from window import MANY, WIDTH, Window, paced
 
 PIECE = 65536  # Small enough that Nexus seldom writes into it between our read and our write.
 SECTOR = 512  # The client of Ceph 16 compares and writes no more at once.
@@ -102,6 +102,7 @@ def write(scope: Scope) -> None:
         os.write(1, b"null\n")
 
     for piece in pieces():
+        under_way.width = MANY if len(piece[1]) <= PIECE else WIDTH
         under_way.add(of_piece, piece)
     under_way.add(confirm, list(under_way.waiting))
 
