@@ -32,7 +32,7 @@ use std::time::Duration;
 
 use understudy_clients::permit::Change;
 use understudy_clients::process::CallError;
-use understudy_clients::rbd::{self, EACCES, EBUSY, EEXIST, EINVAL, ENOENT, EROFS, RbdError};
+use understudy_clients::rbd::{EACCES, EBUSY, EEXIST, EINVAL, ENOENT, EROFS, RbdError};
 
 use crate::context::under_lease;
 use crate::{Gatekeeper, Permit, StepError};
@@ -79,7 +79,8 @@ fn of_repeatable(error: RbdError) -> StepError {
 }
 
 async fn send(call: Change, permit: Permit) -> Result<Result<(), RbdError>, StepError> {
-    Ok(rbd::answer(call.permitted(permit)?).await.map(drop))
+    let name = call.name().to_owned();
+    Ok(RbdError::unless_successful(&name, call.permitted(permit)?.await).map(drop))
 }
 
 fn of_write(error: RbdError) -> StepError {

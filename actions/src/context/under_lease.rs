@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use understudy_clients::permit::Change;
-use understudy_clients::process::{self, Answer, CallError};
+use understudy_clients::process::{Answer, CallError};
 
 use crate::{Gatekeeper, Permit, StepError};
 
@@ -18,15 +18,16 @@ const LAST_READ: Duration = Duration::from_secs(1);
 /// Runs `change` to its end, within its own limit.
 ///
 /// # Errors
-/// [`StepError::NoLease`] if the permit leaves no time to start; the inner error as for [`process::run`].
+/// [`StepError::NoLease`] if the permit leaves no time to start; the inner error as for [`understudy_clients::process::run`].
 pub(crate) async fn run(
     gate: &dyn Gatekeeper,
     permit: Permit,
     change: impl Into<Change>,
 ) -> Result<Result<Answer, CallError>, StepError> {
-    let (call, left) = change.into().supervised(permit)?;
-    let name = call.name.clone();
-    Ok(supervise(gate, left, process::run(call)).await.unwrap_or_else(|why| Err(CallError::Stopped { name, why })))
+    let change: Change = change.into();
+    let name = change.name().to_owned();
+    let (change, left) = change.supervised(permit)?;
+    Ok(supervise(gate, left, change).await.unwrap_or_else(|why| Err(CallError::Stopped { name, why })))
 }
 
 /// Awaits `work` while we hold the lease. Each write in it still needs a permit of its own.

@@ -3,21 +3,24 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 use understudy_core::millis;
 
 use crate::clock::boot_ms;
-use crate::process::Call;
+use crate::process::{self, Answer, Call, CallError};
 
 /// A permit left no time for its write, so nothing was sent.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Expired(pub String);
 
-/// A program that changes something. It becomes a [`Call`] only in exchange for a [`Permit`].
-#[derive(Debug)]
+/// A program that changes something. It runs only in exchange for a [`Permit`].
 #[must_use]
-pub struct Change(pub(crate) Call);
+pub struct Change(pub(crate) Call, pub(crate) Option<Shortcut>);
+
+/// Does what a call would, with the same result and time limit. It may run the call for that.
+pub(crate) type Shortcut = Box<dyn FnOnce(Call) -> BoxFuture<'static, Result<Answer, CallError>> + Send + Sync>;
 
 impl Change {
     /// The name of the program for messages.
@@ -27,32 +30,42 @@ impl Change {
 
     /// The same with another time limit.
     pub fn within(self, within: Duration) -> Self {
-        Self(Call { within, ..self.0 })
+        Self(Call { within, ..self.0 }, self.1)
     }
 
-    /// The call, which ends with the permit.
+    /// The change, which ends with the permit.
     ///
     /// # Errors
     /// [`Expired`].
-    pub fn permitted(self, permit: Permit) -> Result<Call, Expired> {
-        let left = permit.time_or(format!("the lease leaves no time for {}", self.0.name))?;
-        Ok(Call { within: self.0.within.min(left), ..self.0 })
+    pub fn permitted(self, permit: Permit) -> Result<impl Future<Output = Result<Answer, CallError>>, Expired> {
+        let within = self.0.within.min(permit.time_or(format!("the lease leaves no time for {}", self.0.name))?);
+        Ok(self.within(within).run())
     }
 
-    /// The call with its own time limit, and the time that the permit covers. The caller must kill the program unless it gets
+    /// The change with its own time limit, and the time that the permit covers. The caller must drop the change unless it gets
     /// another permit by then.
     ///
     /// # Errors
     /// [`Expired`].
-    pub fn supervised(self, permit: Permit) -> Result<(Call, Duration), Expired> {
+    pub fn supervised(
+        self,
+        permit: Permit,
+    ) -> Result<(impl Future<Output = Result<Answer, CallError>>, Duration), Expired> {
         let left = permit.time_or(format!("the lease leaves no time for {}", self.0.name))?;
-        Ok((self.0, left))
+        Ok((self.run(), left))
+    }
+
+    async fn run(self) -> Result<Answer, CallError> {
+        match self.1 {
+            Some(shortcut) => shortcut(self.0).await,
+            None => process::run(self.0).await,
+        }
     }
 }
 
 impl From<Call> for Change {
     fn from(call: Call) -> Self {
-        Self(call)
+        Self(call, None)
     }
 }
 

@@ -7,6 +7,7 @@
 
 pub mod access;
 pub mod blocks;
+mod changes;
 pub mod connection;
 pub mod helper;
 pub mod holders;
@@ -237,22 +238,9 @@ impl<'a> Cli<'a> {
 
     /// Adds a schedule of mirror snapshots. Safe to repeat.
     pub fn add_schedule(&self, image: &ImageName, interval: &str) -> Change {
-        Change(self.rbd_call(&[&["mirror", "snapshot", "schedule", "add"], &*by_options(image), &[interval]].concat()))
-    }
-
-    /// Takes a snapshot that is not for mirroring. It is an error if one of the same name exists.
-    pub fn take_snapshot(&self, snapshot: &str) -> Change {
-        Change(self.rbd_call(&["snap", "create", "--no-progress", snapshot]))
-    }
-
-    /// Removes a snapshot of ours.
-    pub fn remove_snapshot(&self, snapshot: &str) -> Change {
-        Change(self.rbd_call(&["snap", "rm", "--no-progress", snapshot]))
-    }
-
-    /// Takes a snapshot for mirroring.
-    pub fn mirror_snapshot(&self, image: &ImageName) -> Change {
-        Change(self.rbd_call(&["mirror", "image", "snapshot", image.as_str()]))
+        Change::from(
+            self.rbd_call(&[&["mirror", "snapshot", "schedule", "add"], &*by_options(image), &[interval]].concat()),
+        )
     }
 
     /// Makes `image` a clone of a snapshot of `parent`. The snapshot may be removed later.
@@ -262,22 +250,17 @@ impl<'a> Cli<'a> {
         let mut arguments = vec!["clone", "--rbd-default-clone-format", "2", snapshot, image.as_str()];
         arguments.extend(data_pool.into_iter().flat_map(|pool| ["--data-pool", pool]));
         arguments.extend(parent.has_lock.then_some("--image-feature=layering"));
-        Change(self.rbd_call(&arguments))
+        Change::from(self.rbd_call(&arguments))
     }
 
     /// Makes an image larger. It is an error if that would shrink it.
     pub fn grow(&self, image: &ImageName, bytes: u64) -> Change {
-        Change(self.rbd_call(&["resize", "--no-progress", "--size", &format!("{bytes}B"), image.as_str()]))
-    }
-
-    /// Sets a key in the metadata of an image. Safe to repeat.
-    pub fn set_metadata(&self, image: &ImageName, key: &str, value: &str) -> Change {
-        Change(self.rbd_call(&["image-meta", "set", image.as_str(), key, value]))
+        Change::from(self.rbd_call(&["resize", "--no-progress", "--size", &format!("{bytes}B"), image.as_str()]))
     }
 
     /// Removes a key from the metadata of an image.
     pub fn remove_metadata(&self, image: &ImageName, key: &str) -> Change {
-        Change(self.rbd_call(&["image-meta", "remove", image.as_str(), key]))
+        Change::from(self.rbd_call(&["image-meta", "remove", image.as_str(), key]))
     }
 
     /// Checks that `rados` can be run, and may read the pool of `image`.
@@ -309,13 +292,17 @@ impl<'a> Cli<'a> {
 
     /// Removes a key from the map of an object in the pool of `image`. It is no error if the object lacks the key.
     pub fn remove_key(&self, image: &ImageName, object: &str, key: &str) -> Change {
-        Change(self.rados_call(image, &["rmomapkey", object, key]))
+        Change::from(self.rados_call(image, &["rmomapkey", object, key]))
     }
 
     /// Copies all data from the parent into a clone. Safe to repeat. It has no time limit: end it if `progress` stays the same, which
     /// [`percent_done`] reads.
     pub fn flatten(&self, image: &ImageName, progress: watch::Sender<String>) -> Change {
-        Change(Call { within: Duration::MAX, progress: Some(progress), ..self.rbd_call(&["flatten", image.as_str()]) })
+        Change::from(Call {
+            within: Duration::MAX,
+            progress: Some(progress),
+            ..self.rbd_call(&["flatten", image.as_str()])
+        })
     }
 
     /// Copies a snapshot to a new `image` with the same features, which depends on no other. It has no time limit, like [`Self::flatten`].
@@ -328,17 +315,17 @@ impl<'a> Cli<'a> {
     ) -> Change {
         let data_pool: Vec<&str> = data_pool.into_iter().flat_map(|pool| ["--data-pool", pool]).collect();
         let call = self.patient().rbd_call(&[&["cp", snapshot, image.as_str()], &*data_pool].concat());
-        Change(Call { within: Duration::MAX, progress: Some(progress), ..call })
+        Change::from(Call { within: Duration::MAX, progress: Some(progress), ..call })
     }
 
     /// Removes the object maps of an image and its snapshots, together with the feature `fast-diff`.
     pub fn disable_object_map(&self, image: &ImageName) -> Change {
-        Change(self.rbd_call(&["feature", "disable", image.as_str(), "object-map"]))
+        Change::from(self.rbd_call(&["feature", "disable", image.as_str(), "object-map"]))
     }
 
     /// Creates object maps that are marked as invalid until they are rebuilt, and enables `fast-diff`.
     pub fn enable_object_map(&self, image: &ImageName) -> Change {
-        Change(self.rbd_call(&["feature", "enable", image.as_str(), "object-map"]))
+        Change::from(self.rbd_call(&["feature", "enable", image.as_str(), "object-map"]))
     }
 
     /// Tests the right to write to `pool`, by removing an image that does not exist. That changes nothing, so it needs no permit.
@@ -354,37 +341,32 @@ impl<'a> Cli<'a> {
 
     /// Makes an image primary again whose newest mirror snapshot is its own demotion. No data changes.
     pub fn undo_demotion(&self, image: &ImageName) -> Change {
-        Change(self.rbd_call(&["mirror", "image", "promote", image.as_str()]))
+        Change::from(self.rbd_call(&["mirror", "image", "promote", image.as_str()]))
     }
 
     /// Demotes an image.
     pub fn demote(&self, image: &ImageName) -> Change {
-        Change(self.rbd_call(&["mirror", "image", "demote", image.as_str()]))
+        Change::from(self.rbd_call(&["mirror", "image", "demote", image.as_str()]))
     }
 
     /// Enables snapshot mirroring for an image, which takes the first mirror snapshot.
     pub fn enable_mirroring(&self, image: &ImageName) -> Change {
-        Change(self.rbd_call(&["mirror", "image", "enable", image.as_str(), "snapshot"]))
+        Change::from(self.rbd_call(&["mirror", "image", "enable", image.as_str(), "snapshot"]))
     }
 
     /// Disables mirroring for a primary image. Other sites then delete their copies of it.
     pub fn disable_mirroring(&self, image: &ImageName) -> Change {
-        Change(self.rbd_call(&["mirror", "image", "disable", image.as_str()]))
-    }
-
-    /// Renames an image that is not in use.
-    pub fn rename(&self, image: &ImageName, to: &ImageName) -> Change {
-        Change(self.rbd_call(&["rename", image.as_str(), to.as_str()]))
+        Change::from(self.rbd_call(&["mirror", "image", "disable", image.as_str()]))
     }
 
     /// Blocks one client at the OSDs, by `ADDRESS:PORT/NONCE`, for `seconds`. Repeating it extends the time.
     pub fn blocklist_add(&self, address: &str, seconds: u64) -> Change {
-        Change(self.ceph_call(&["osd", "blocklist", "add", address, &seconds.to_string()]))
+        Change::from(self.ceph_call(&["osd", "blocklist", "add", address, &seconds.to_string()]))
     }
 
     /// Removes an address from the blocklist. It is no error if it is not listed.
     pub fn blocklist_remove(&self, address: &str) -> Change {
-        Change(self.ceph_call(&["osd", "blocklist", "rm", address]))
+        Change::from(self.ceph_call(&["osd", "blocklist", "rm", address]))
     }
 
     /// The command line of a forced promotion. Only connecting has a timeout, because then nothing was sent: an

@@ -3,7 +3,7 @@
 #
 #   copy.sh PROGRAM soak [POINTS [IMAGES]]   damages the copies of IMAGES (6) in each known way, until POINTS (200) proven points were checked
 #   copy.sh PROGRAM cost                     the seconds, bytes and memory of a comparison, at two sizes
-#   copy.sh PROGRAM idle [OTHER]             what one idle pair costs, and ten; beside the release OTHER
+#   copy.sh PROGRAM idle [OTHER]             what an idle pair costs, beside the release OTHER
 #   copy.sh PROGRAM monitors                 replaces every monitor of the active site
 #
 # PROGRAM is understudy. Needs root, and `parts.sh get ceph k8s lab`. After a failure the daemon's log and state are kept.

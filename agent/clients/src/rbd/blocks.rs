@@ -214,7 +214,7 @@ impl Cli<'_> {
     pub fn write(&self, image: &ImageName, diff: Diff) -> Change {
         let call =
             self.patient().rbd_call(&["import-diff", "--no-progress", "--sparse-size", "0", "-", image.as_str()]);
-        Change(Call { stdin: diff.finish(), within: IMPORT_WITHIN, ..call })
+        Change::from(Call { stdin: diff.finish(), within: IMPORT_WITHIN, ..call })
     }
 
     pub(super) fn patient(&self) -> Self {

@@ -2,8 +2,10 @@
 //! reading itself.
 //!
 //! The reading session of the [helper](super::helper) asks the OSDs for each reading. It is only a shortcut: if it is
-//! not connected, fails or is slow, the program runs, and its errors are those that users see. Writes go through a program or the
-//! [writer](super::writer). Start reading at `Cli::answer_by`.
+//! not connected, fails or is slow, the program runs, and its errors are those that users see. It also makes the changes of recovery points.
+//! Other writes go through a program or the [writer](super::writer). Start reading at `Cli::answer_by`.
+
+mod shortcut;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,8 +46,10 @@ type Question = (Request, oneshot::Sender<Reply>);
 #[derive(Default)]
 struct Connection {
     state: Mutex<State>,
-    /// The last reading that it has failed, and how.
+    /// The last request that it has failed, and how.
     distrusted: watch::Sender<String>,
+    /// Held while it makes a change.
+    changing: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -159,10 +163,21 @@ impl Connection {
 
     async fn run(self: Arc<Self>, call: Call, id: String) {
         let (pause, mut distrusted) = (sleep(RETRY), self.distrusted.subscribe());
+        let retired = async {
+            let problem = tokio::select! {
+                _ = distrusted.changed() => Some(format!("has failed the request {}", *distrusted.borrow())),
+                () = sleep(LIFETIME) => None,
+            };
+            locked(&self.state).questions = None;
+            // If it were killed with the lock of an image, Nexus could not write for 30 s.
+            drop(self.changing.lock().await);
+            problem
+        };
         let problem = tokio::select! {
+            // A change that was cancelled must not be sent any more.
+            biased;
+            problem = retired => problem,
             Err(problem) = self.serve(&call, &id) => Some(problem),
-            _ = distrusted.changed() => Some(format!("has failed the reading {}", *distrusted.borrow())),
-            () = sleep(LIFETIME) => None,
         };
         {
             let mut state = locked(&self.state);

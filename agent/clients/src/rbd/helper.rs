@@ -22,8 +22,11 @@ const MODULES: [(&str, &str); 7] = [
 ];
 
 /// Outside of the reading session `rbd` does these. That keeps the URL of `kubectl exec` shorter.
-const OF_READER: [(&str, &str); 2] =
-    [("readings", include_str!("helper/readings.py")), ("reader", include_str!("helper/reader.py"))];
+const OF_READER: [(&str, &str); 3] = [
+    ("readings", include_str!("helper/readings.py")),
+    ("points", include_str!("helper/points.py")),
+    ("reader", include_str!("helper/reader.py")),
+];
 
 impl Cli<'_> {
     /// A process that begins with `request`, and then takes those of its input.

@@ -5,6 +5,7 @@
 
 use understudy_core::{ImageName, RecoveryPoint};
 
+use super::request::{Op, Target};
 use super::{Cli, RbdError, pool_of};
 use crate::permit::Change;
 use crate::rbd_output::Info;
@@ -65,12 +66,15 @@ impl Cli<'_> {
         let mut arguments = vec!["clone", "--rbd-default-clone-format", "2", &snapshot, holder.as_str()];
         arguments.extend(parent.data_pool.iter().flat_map(|pool| ["--data-pool", pool]));
         arguments.push("--image-feature=layering,exclusive-lock,object-map");
-        Change(self.rbd_call(&arguments))
+        let op = Op::MakeHolder { snapshot: point.to_string(), name: Target::from(&holder).image };
+        let request = op.of(Target { data_pool: parent.data_pool.clone(), ..image.into() });
+        self.change_by(request, self.rbd_call(&arguments))
     }
 
     /// Removes a holder that has no snapshot.
     pub fn remove_holder(&self, image: &ImageName, holder: Holder) -> Change {
-        Change(self.rbd_call(&["rm", "--no-progress", holder.name(image).as_str()]))
+        let name = holder.name(image);
+        self.change_by(Op::Remove.of(&name), self.rbd_call(&["rm", "--no-progress", name.as_str()]))
     }
 }
 

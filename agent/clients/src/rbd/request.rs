@@ -65,6 +65,20 @@ pub enum Op {
     Changes { at: Option<String>, since: String, seconds: u64 },
     /// `rbd export-diff` within ranges.
     Export { at: Option<String>, since: Option<String>, ranges: Vec<(u64, u64)> },
+    /// `rbd snap create`. It needs no attempt, like the next six.
+    CreateSnapshot { name: String },
+    /// `rbd snap rm`.
+    RemoveSnapshot { name: String },
+    /// `rbd mirror image snapshot`.
+    MirrorSnapshot,
+    /// `rbd image-meta set`.
+    SetMetadata { key: String, value: String },
+    /// `rbd clone` with the features of a holder. `name` is in the same pool, here and below.
+    MakeHolder { snapshot: String, name: String },
+    /// `rbd rename`.
+    Rename { name: String },
+    /// `rbd rm`.
+    Remove,
     /// Makes the attempt the only one whose writes can land.
     Begin,
     /// Opens the image for the attempt. The next three do so too.

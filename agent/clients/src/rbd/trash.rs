@@ -54,7 +54,7 @@ impl Cli<'_> {
     /// Moves an image to the trash. Ceph refuses to remove it from there before `protected_until`.
     pub fn move_to_trash(&self, image: &ImageName, protected_until: Option<Timestamp>) -> Change {
         // `rbd` passes the time to `date`, which would otherwise read it in the zone of its machine.
-        Change(match protected_until.map(|time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()) {
+        Change::from(match protected_until.map(|time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()) {
             Some(utc) => self.rbd_call(&["trash", "mv", "--expires-at", &utc, image.as_str()]),
             None => self.rbd_call(&["trash", "mv", image.as_str()]),
         })
@@ -62,12 +62,12 @@ impl Cli<'_> {
 
     /// Has a manager remove an image from the trash, in the background. Safe to repeat.
     pub fn queue_removal(&self, pool: &str, entry: &TrashEntry) -> Change {
-        Change(self.ceph_call(&["rbd", "task", "add", "trash", "remove", &format!("{pool}/{}", entry.id)]))
+        Change::from(self.ceph_call(&["rbd", "task", "add", "trash", "remove", &format!("{pool}/{}", entry.id)]))
     }
 
     /// Removes an image from the trash now. That visits every object, so a large image exceeds the time limit.
     pub fn remove_from_trash(&self, pool: &str, entry: &TrashEntry) -> Change {
-        Change(self.rbd_call(&["trash", "rm", "--no-progress", &format!("{pool}/{}", entry.id)]))
+        Change::from(self.rbd_call(&["trash", "rm", "--no-progress", &format!("{pool}/{}", entry.id)]))
     }
 }
 

@@ -4,7 +4,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
-use understudy_clients::rbd::request::{Op, Request};
+use understudy_clients::rbd::request::{Op, Request, Target};
 use understudy_clients::rbd_diff::{Diff, Reader};
 
 use super::client::Output;
@@ -82,6 +82,7 @@ fn by_python(options: &[String], request: &Request) -> Vec<String> {
 /// The command line that does the same.
 fn by_program(options: &[String], Request { op, target }: &Request) -> Option<Vec<String>> {
     let image = target.name();
+    let beside = |name: &String| Target { image: name.clone(), ..target.clone() }.name();
     let line = match op {
         Op::Images { .. } => format!("rbd ls {image} --format json"),
         Op::Info => format!("rbd info {image} --format json"),
@@ -94,8 +95,19 @@ fn by_program(options: &[String], Request { op, target }: &Request) -> Option<Ve
             format!("rbd diff --format json --whole-object --from-snap {since} {image}@{at}")
         }
         Op::RemoveMetadata { key } => format!("rbd image-meta remove {image} {key}"),
-        Op::TakeSnapshot { name } => format!("rbd snap create {image}@{name}"),
+        Op::TakeSnapshot { name } | Op::CreateSnapshot { name } => format!("rbd snap create {image}@{name}"),
+        Op::RemoveSnapshot { name } => format!("rbd snap rm {image}@{name}"),
+        Op::MirrorSnapshot => format!("rbd mirror image snapshot {image}"),
+        Op::SetMetadata { key, .. } => format!("rbd image-meta set {image} {key}"),
+        Op::MakeHolder { snapshot, name } => format!(
+            "rbd clone --rbd-default-clone-format 2 {image}@{snapshot} {}{} --image-feature=layering,exclusive-lock,object-map",
+            beside(name),
+            target.data_pool.as_ref().map(|pool| format!(" --data-pool {pool}")).unwrap_or_default()
+        ),
+        Op::Rename { name } => format!("rbd rename {image} {}", beside(name)),
+        Op::Remove => format!("rbd rm --no-progress {image}"),
         _ => return None,
     };
-    Some(line.split(' ').map(String::from).chain(options.iter().cloned()).collect())
+    let value = if let Op::SetMetadata { value, .. } = op { Some(value.clone()) } else { None };
+    Some(line.split(' ').map(String::from).chain(value).chain(options.iter().cloned()).collect())
 }

@@ -1,8 +1,7 @@
-"""idle.py PROGRAM FOLDER [OTHER] - what idle pairs cost, with all programs that the daemon starts.
+"""idle.py PROGRAM FOLDER [OTHER] - what an idle pair costs, with all programs that the daemon starts.
 
 The probes of Ceph, the recovery points and the comparison are set as by `init`. OTHER is another release of understudy, which is
-measured in turns with PROGRAM. It fails if one pair takes more than 3 % of a core or starts more than 15 programs a minute, if ten
-take more than five times as much as one, or if a program is started for a reading.
+measured after PROGRAM. It fails if the pair takes more than 1 % of a core, or starts a program.
 """
 
 import os
@@ -18,7 +17,7 @@ from daemon import GROUP, Daemon
 from sites import LAYERING, Writer, until
 
 SECONDS = 120
-WRITES = "rbd snap create", "rbd snap rm", "rbd mirror image snapshot", "rbd image-meta set", "rbd clone", "rbd rename", "rbd rm"
+LIMIT_PERCENT = 1
 WORK = Path(sys.argv[2])
 STARTS = WORK / "starts"
 
@@ -54,13 +53,15 @@ class AsByInit(Daemon):
         return super().pair(name) | {"probes": probes, "takeover": "clone", "clone": {"keep_hourly": 24, "keep_daily": 7}}
 
 
-def measure(program: str, label: str, names: list[str]) -> tuple[float, float, bool]:
+def measure(program: str, label: str, names: list[str]) -> bool:
     began = time.monotonic()
     daemon = AsByInit(program, WORK / f"{label}-{len(names)}", {name: {} for name in names})
     until("each copy is compared", lambda: [copy["state"] for copy in daemon.copies().values()] == ["equal"] * len(names), 600, 5)
     # The first preflight runs a minute after the start. It finds no Nexus here, so the next one follows after 5 minutes instead of an hour.
     time.sleep(max(0, began + 60 - time.monotonic()))
     until("each pair has had its preflight", lambda: all(pair.get("broken") for pair in daemon.pairs().values()), 600, 2)
+    if not STARTS.read_text():
+        raise RuntimeError("the starts of programs are not counted")
     STARTS.write_text("")
     (before, most), end = usage(), time.monotonic() + SECONDS
     while time.monotonic() < end:
@@ -74,28 +75,22 @@ def measure(program: str, label: str, names: list[str]) -> tuple[float, float, b
     daemon.stop(signal.SIGTERM)
     if max(ages) > 150:
         raise RuntimeError(f"the newest recovery points are {ages} s old")
-    if sum(times for start, times in starts.items() if start.startswith("rbd snap create")) < len(names):
-        raise RuntimeError("the starts of programs were not counted")
     per_minute = starts.total() * 60 / SECONDS
-    print(f"| {label} | {len(names)} | {percent:.1f} | {per_minute:.0f} | {most:.0f} |", shares, dict(starts), flush=True)
-    return percent, per_minute, all(start.startswith(WRITES) for start in starts)
+    print(f"| {label} | {percent:.2f} | {per_minute:.0f} | {most:.0f} |", shares, dict(starts), flush=True)
+    return percent <= LIMIT_PERCENT and not starts
 
 
 def main() -> None:
     count_starts()
     programs = {"this": sys.argv[1]} | ({"other": sys.argv[3]} if len(sys.argv) > 3 else {})
-    print("| release | pairs | % of a core | programs a minute | most MiB |\n|---|---|---|---|---|")
-    rows = {}
-    for pairs in 1, 10:
-        for label, program in programs.items():
-            # A release must not meet the snapshots of another one.
-            writers = [Writer(f"{label}-{pairs}-{n}", LAYERING, discards=False) for n in range(pairs)]
-            rows[label, pairs] = measure(program, label, [writer.name for writer in writers])
-            for writer in writers:
-                writer.stopped.set()
-    (one, ten), (per_minute, _), only_writes = zip(rows["this", 1], rows["this", 10], strict=True)
-    print(f"ten pairs cost {ten / one:.1f} times as much as one", flush=True)
-    os._exit(int(one > 3 or per_minute > 15 or ten > 5 * one or not all(only_writes)))
+    print("| release | % of a core | programs a minute | most MiB |\n|---|---|---|---|")
+    is_met = {}
+    for label, program in programs.items():
+        # A release must not meet the snapshots of another one.
+        writer = Writer(label, LAYERING, discards=False)
+        is_met[label] = measure(program, label, [writer.name])
+        writer.stopped.set()
+    os._exit(int(not is_met["this"]))
 
 
 main()

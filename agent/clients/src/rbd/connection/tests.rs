@@ -95,6 +95,59 @@ async fn a_connection_to_another_cluster_is_never_used() {
     assert!(site.cli(WITHIN).connection().is_none());
 }
 
+#[tokio::test]
+async fn a_snapshot_starts_no_program_and_a_refusal_is_not_repeated() {
+    for (reply, code) in [(r#"\"out\":\"null\""#, 0), (r#"\"error\":17"#, 17)] {
+        let site = Site::connected(&format!(r#"echo "{{\"n\":$n,{reply}}}""#), "exit 99").await;
+
+        assert_eq!(site.snapshot().await.unwrap().exit, Exit::Code(code));
+        assert!(site.cli(WITHIN).connection().is_some());
+    }
+}
+
+#[tokio::test]
+async fn a_blocklisted_connection_leaves_the_snapshot_to_the_program_and_a_lost_answer_does_not() {
+    let blocked = Site::connected(r#"printf '{"n":%s,"error":108}\n' "$n""#, "exit 99").await;
+    let crashed = Site::connected("exit 139", "exit 99").await;
+
+    assert_eq!(blocked.snapshot().await.unwrap().exit, Exit::Code(99));
+    assert!(!crashed.snapshot().await.unwrap_err().nothing_was_run());
+}
+
+/// The connection writes its process id when it gets a request, and answers once the file `go` exists.
+const WAITS: &str =
+    r#"cd "${0%/*}"; echo $$ >new; mv new pid; until [ -e go ]; do :; done; printf '{"n":%s,"out":"null"}\n' "$n""#;
+
+#[tokio::test]
+async fn a_cancelled_snapshot_kills_the_connection() {
+    let site = Site::connected(WAITS, "exit 99").await;
+    let pid = site.folder.path().join("pid");
+
+    tokio::select! {
+        _ = site.snapshot() => panic!("it has not been answered"),
+        () = until(|| pid.exists()) => {}
+    }
+
+    let stat = format!("/proc/{}/stat", std::fs::read_to_string(pid).unwrap().trim());
+    until(|| std::fs::read_to_string(&stat).map_or(true, |stat| stat.contains(") Z "))).await;
+}
+
+#[tokio::test]
+async fn a_connection_that_fails_a_reading_finishes_its_snapshot_first() {
+    let site = Site::connected(WAITS, "exit 99").await;
+    let (connection, _) = site.cli(WITHIN).connection().unwrap();
+    let fail_a_reading = async {
+        until(|| site.folder.path().join("pid").exists()).await;
+        connection.distrust("a reading", None);
+        site.until_connected(false).await;
+        std::fs::write(site.folder.path().join("go"), "").unwrap();
+    };
+
+    let (ended, ()) = tokio::join!(site.snapshot(), fail_a_reading);
+
+    assert_eq!(ended.unwrap().exit, Exit::SUCCESS);
+}
+
 struct Site {
     rbd: Vec<String>,
     folder: tempfile::TempDir,
@@ -127,6 +180,11 @@ impl Site {
 
     fn cli(&self, within: Duration) -> Cli<'_> {
         Cli::of_rbd(&self.rbd, within)
+    }
+
+    async fn snapshot(&self) -> Result<Answer, crate::process::CallError> {
+        let permit = crate::permit::Permit::until(Instant::now() + WITHIN);
+        self.cli(WITHIN).take_snapshot("rbd/data@point").supervised(permit).unwrap().0.await
     }
 
     async fn until_connected(&self, wanted: bool) {

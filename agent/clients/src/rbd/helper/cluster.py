@@ -106,7 +106,7 @@ class Scope(ExitStack):
     def image(self, to_write: bool = False) -> c.c_void_p:
         """By its id, if the request has one."""
         image, at, known = c.c_void_p(), self.request.get("at"), self.request.get("id")
-        function = rbd.rbd_open_by_id if to_write else rbd.rbd_open_by_id_read_only if known else rbd.rbd_open_read_only
+        function = getattr(rbd, "rbd_open" + ("_by_id" if known else "") + ("" if to_write else "_read_only"))
         check(function(self.pool(), (known or self.request["image"]).encode(), c.byref(image), at and at.encode()), "open the image")
         self.callback(rbd.rbd_close, image)
         return image

@@ -16,7 +16,7 @@ from typing import Any, Callable, Tuple
 import writes
 from cluster import CephError, Cluster, Request, Scope
 
-READS, PRINTS_DIFF, WRITES, TAKES_DIFF = range(4)
+READS, PRINTS_DIFF, WRITES, TAKES_DIFF, CHANGES = range(5)
 OPERATIONS = {
     "find": ("cluster", READS),
     "images": ("readings", READS),
@@ -33,6 +33,13 @@ OPERATIONS = {
     "scan": ("blocks", READS),
     "changes": ("blocks", READS),
     "export": ("blocks", PRINTS_DIFF),
+    "create_snapshot": ("points", CHANGES),
+    "remove_snapshot": ("points", CHANGES),
+    "mirror_snapshot": ("points", CHANGES),
+    "set_metadata": ("points", CHANGES),
+    "make_holder": ("points", CHANGES),
+    "rename": ("points", CHANGES),
+    "remove": ("points", CHANGES),
     "begin": ("writes", WRITES),
     "open_image": ("writes", WRITES),
     "write": ("writes", TAKES_DIFF),

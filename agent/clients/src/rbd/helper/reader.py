@@ -1,4 +1,4 @@
-"""The reading session of a site. It answers many requests at once, and changes nothing.
+"""The reading session of a site. It answers many requests at once, and makes only the changes of points.py.
 
 Each line of the standard input is a request, and each line of the output an answer: both are JSON with the same "n".
 """
@@ -11,10 +11,11 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from typing import Any, Dict, Optional
 
 from cluster import CephError, Cluster, Request, Scope
-from operations import READS, operation
+from operations import CHANGES, READS, operation
 
 RENEW_SECONDS = 60  # A key that was revoked, or a file that leads elsewhere, shows after this time.
 NEW_SECONDS = 4  # The probes of all pairs share a login for less than their default period.
@@ -37,6 +38,7 @@ class NewLogin:
 def main() -> None:
     """It ends with its input, or when it cannot log in again."""
     kept, new, output = [Cluster(sys.argv[1:], OPERATION_SECONDS)], NewLogin(), threading.Lock()
+    changing = threading.Lock()
 
     def renew() -> None:
         while True:
@@ -45,18 +47,21 @@ def main() -> None:
                 kept[0] = Cluster(sys.argv[1:], OPERATION_SECONDS)
             except CephError as error:
                 print(error, file=sys.stderr, flush=True)
-                os._exit(error.code)
+                # If it ended with the lock of an image, Nexus could not write for 30 s.
+                with changing:
+                    os._exit(error.code)
 
     def answer(request: Request) -> None:
         try:
             function, kind = operation(request)
-            if kind != READS:
+            if kind not in (READS, CHANGES):
                 raise PermissionError(request["op"])
-            with Scope(new.cluster() if request.get("as_new_client") else kept[0], request) as scope:
+            cluster = new.cluster() if request.get("as_new_client") else kept[0]
+            with changing if kind == CHANGES else ExitStack(), Scope(cluster, request) as scope:
                 found = function(scope)
             result: Dict[str, Any] = {"out": found if isinstance(found, str) else json.dumps(found)}
-        except Exception as error:  # noqa: BLE001 The daemon then runs `rbd`, whose message it shows.
-            result = {"error": getattr(error, "code", errno.EPROTO), "why": repr(error)}
+        except Exception as error:  # noqa: BLE001 The daemon then runs `rbd`.
+            result = {"error": getattr(error, "code", errno.EPROTO), "why": str(error) if isinstance(error, CephError) else repr(error)}
         with output:
             print(json.dumps(dict(result, n=request.get("n", 0))), flush=True)
 
