@@ -10,6 +10,7 @@ pub(crate) mod errors;
 pub mod expected;
 pub(crate) mod health;
 mod identity;
+mod index;
 pub(crate) mod inside;
 pub(crate) mod last_write;
 pub(crate) mod late_uploads;

@@ -9,17 +9,25 @@ use std::time::Duration;
 use backon::{ExponentialBuilder, Retryable};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use understudy_clients::clock;
 use understudy_clients::nexus::canaries::{BLOB_STORE, is_own_path};
 
 use crate::Site;
 
-/// For one call. None reads more than the directories of the blob store, or the files of [`DIRECTORIES_AT_ONCE`].
+/// For one call. None reads more than the directories of the blob store, or the files of a few of them.
 const WITHIN: Duration = Duration::from_secs(600);
 
 /// With five million files, a directory holds 5,000: a blob and its properties each.
 pub(super) const DIRECTORIES_AT_ONCE: usize = 20;
+
+/// A call takes a quarter of a second even if it finds little. So after one that was this quick and short, the next one gets more
+/// directories. Nexus spreads its blobs evenly over them.
+const QUICK: Duration = Duration::from_secs(2);
+const SHORT_BYTES: usize = 1 << 20;
+
+/// Their names must fit into a URL, without the beginning that they share.
+const MOST_AT_ONCE: usize = 160;
 
 /// The first call may also fail for good, such as without `find`.
 const FIRST_RETRIES: ExponentialBuilder = ExponentialBuilder::new().with_max_times(2);
@@ -37,13 +45,12 @@ pub(super) const DIRECTORIES: &str = r#"find "$1" -path "$1/lost+found" -prune -
     -type d -path '*/content/*' \( -mmin "-$2" -print0 -o -type d \) \
     \( -path '*/content/vol-[0-9][0-9]/chap-[0-9][0-9]' -o -path '*/content/[0-9][0-9][0-9][0-9]/??/??/??/??' \) -prune && echo '#end'"#;
 
-/// The properties that were written in the last `$2` minutes, in the directories from `$3` on. `tmp$…` belongs to uploads in progress.
-/// BusyBox drops an `-exec +` that stands in parentheses.
-const PROPERTIES: &str = r#"minutes=$2; shift 2
-for directory; do
-    [ ! -d "$directory" ] || find "$directory" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" \
-        \( -size +0 -o -exec echo '#empty' \; \) -exec cat {} + || exit
-done; echo '#end'"#;
+/// The properties that were written in the last `$2` minutes. Each directory is `$3` and one of the further arguments. `tmp$…` belongs
+/// to uploads in progress. BusyBox drops an `-exec +` that stands in parentheses.
+const PROPERTIES: &str = r#"minutes=$2 shared=$3; shift 3
+for rest; do shift; [ ! -d "$shared$rest" ] || set -- "$@" "$shared$rest"; done
+[ $# = 0 ] || find "$@" -maxdepth 1 -type f -name '*.properties' ! -name 'tmp$*' -mmin "-$minutes" \
+    \( -size +0 -o -exec echo '#empty' \; \) -exec cat {} + && echo '#end'"#;
 
 /// The directories of the blob stores that [`DIRECTORIES`] enters.
 const STORES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -type d -name content -print0 -prune && echo '#end'"#;
@@ -100,6 +107,8 @@ pub(super) struct BlobStore<'a> {
     /// The directory of each blob store that the search covers.
     pub stores: Vec<String>,
     done: usize,
+    /// How many directories the next call gets, unless they are by date.
+    at_once: usize,
     pub searched: Searched,
     /// How many properties files were empty. A snapshot without a sync leaves such files.
     pub empty: u64,
@@ -114,6 +123,7 @@ impl<'a> BlobStore<'a> {
             directories: Vec::new(),
             stores: Vec::new(),
             done: 0,
+            at_once: DIRECTORIES_AT_ONCE,
             searched,
             empty: 0,
         };
@@ -142,12 +152,13 @@ impl<'a> BlobStore<'a> {
     /// Those blobs of the next directories that are wanted, without the daemon's own; `None` at the end.
     pub(super) async fn next(&mut self, is_wanted: impl Fn(&Blob) -> bool) -> Result<Option<Vec<Blob>>, String> {
         let rest = &self.directories[self.done..];
-        let is_by_date = rest.iter().take(MINUTES_AT_ONCE).all(|name| !name.contains("/chap-"));
-        let Some(some) = rest.chunks(if is_by_date { MINUTES_AT_ONCE } else { DIRECTORIES_AT_ONCE }).next() else {
-            return Ok(None);
-        };
+        let Some((some, arguments)) = next_call(rest, self.at_once) else { return Ok(None) };
+        let began = Instant::now();
         // Nexus' own list would take far longer than waiting for a link or a pod.
-        let text = (|| self.run(PROPERTIES, some)).retry(RETRIES).await?;
+        let text = (|| self.run(PROPERTIES, &arguments)).retry(RETRIES).await?;
+        let is_light = began.elapsed() < QUICK && text.len() < SHORT_BYTES;
+        self.at_once =
+            if is_light { self.at_once * 2 } else { self.at_once / 2 }.clamp(DIRECTORIES_AT_ONCE, MOST_AT_ONCE);
         let mut found = text.strip_suffix(END).and_then(parse).ok_or(UNEXPECTED)?;
         self.empty += text.lines().filter(|line| *line == "#empty").count() as u64;
         found.retain(|blob| is_wanted(blob) && !is_canary(&self.site, &blob.repository, &blob.path));
@@ -156,10 +167,13 @@ impl<'a> BlobStore<'a> {
         }
         self.searched.until = some.iter().fold(&self.searched.until, Ord::max).clone();
         self.done += some.len();
+        if !self.directories.get(self.done).is_some_and(|next| next.starts_with(arguments[0])) {
+            self.at_once = DIRECTORIES_AT_ONCE;
+        }
         Ok(Some(found))
     }
 
-    async fn run(&self, script: &str, directories: &[String]) -> Result<String, String> {
+    async fn run(&self, script: &str, arguments: &[&str]) -> Result<String, String> {
         let bundle = self.site.ctx.bundle().map_err(|error| error.to_string())?;
         let client = self.site.kube().map_err(|error| error.to_string())?;
         // The pod may be replaced between two calls.
@@ -169,11 +183,22 @@ impl<'a> BlobStore<'a> {
         let minutes =
             clock::timestamp().duration_since(self.since).as_mins().unsigned_abs() + WITHIN.as_secs() / 60 + 2;
         let minutes = minutes.min(MAX_MINUTES).to_string();
-        let arguments: Vec<&str> = [&minutes].into_iter().chain(directories).map(String::as_str).collect();
+        let arguments = [&[minutes.as_str()], arguments].concat();
         let listed = timeout(WITHIN, shell.run(client, script, &arguments)).await;
         let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
         String::from_utf8(listed).map_err(|error| error.to_string())
     }
+}
+
+/// The first of `directories` that one call reads, and the arguments of [`PROPERTIES`] for them. They are all of one blob store, because
+/// another one may be far larger.
+fn next_call(directories: &[String], at_once: usize) -> Option<(&[String], Vec<&str>)> {
+    let first = directories.first()?;
+    let shared = first.find("/content/").map_or("", |at| &first[..at + "/content/".len()]);
+    let most = if first.contains("/chap-") { at_once } else { MINUTES_AT_ONCE };
+    let rests = directories.iter().take(most).map_while(|name| name.strip_prefix(shared));
+    let arguments = Vec::from_iter([shared].into_iter().chain(rests));
+    Some((&directories[..arguments.len() - 1], arguments))
 }
 
 /// Whether `directory` belongs to the canaries' own blob store.
@@ -285,11 +310,22 @@ mod tests {
         let listed = run(DIRECTORIES, data.path(), &["5"]);
         let directories: Vec<&str> = listed.strip_suffix(END).unwrap().split_terminator('\0').collect();
         write(content.join("vol-01/chap-02/unsynced.properties"), "").unwrap();
-        let text = run(PROPERTIES, data.path(), &[&["5", "/removed/since"], &directories[..]].concat());
+        let text = run(PROPERTIES, data.path(), &[&["5", "", "/removed/since"], &directories[..]].concat());
 
         assert!(!listed.contains("chap-03"), "{listed}");
         assert_eq!(Vec::from_iter(read(&text).unwrap()), ["releases/by-date", "releases/new", "releases/odd"]);
         assert_eq!(text.matches("#empty").count(), 1);
+    }
+
+    #[test]
+    fn a_call_reads_directories_of_one_blob_store_and_names_their_beginning_once() {
+        let all =
+            ["a/content/vol-01/chap-01", "a/content/vol-01/chap-02", "b/content/vol-01/chap-01"].map(String::from);
+
+        assert_eq!(next_call(&all, 20), Some((&all[..2], vec!["a/content/", "vol-01/chap-01", "vol-01/chap-02"])));
+        assert_eq!(next_call(&all, 1).unwrap().0, &all[..1]);
+        assert_eq!(next_call(&[], 20), None);
+        assert_eq!(run(PROPERTIES, Path::new("/data"), &["5", "/removed/", "since"]), END);
     }
 
     #[test]

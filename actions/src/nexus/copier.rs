@@ -9,16 +9,16 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use understudy_clients::clock;
 use understudy_clients::nexus::assets::Asset;
-use understudy_clients::nexus::copy::{CopyError, Upload};
+use understudy_clients::nexus::copy::{CopyError, HeldCopy, Upload};
 use understudy_clients::nexus::{Downloaded, FileInfo, NexusApi, NexusError};
 
 use super::blobs::Searched;
 use super::maven_metadata;
-use super::pace::{Lookup, Pace};
+use super::pace::{Lookup, Pace, is_small};
 use super::uploads::{Uploads, Wanted, confirmed};
 use crate::context::state_file::{append_line, save};
 use crate::nexus::App;
-use crate::{Context, Site, StepError};
+use crate::{Context, Permit, Site, StepError};
 
 /// A blob is created shortly before the database lists it, and Nexus' clock is read in whole seconds. A file from this
 /// margin that the other site lacks is copied, although it may have been deleted there.
@@ -26,6 +26,9 @@ const SLACK: SignedDuration = SignedDuration::from_secs(5);
 
 /// The timeout for one file, which may be several gigabytes over a slow link.
 const FILE_WITHIN: Duration = Duration::from_secs(3600);
+
+/// The time of a larger upload depends on the link, and says little about Nexus.
+const TIMED_BYTES: u64 = 16 << 10;
 
 /// A deploy writes Maven's metadata within this time after its last file.
 const DEPLOY_WITHIN: SignedDuration = SignedDuration::from_secs(60);
@@ -120,47 +123,81 @@ impl<'a> Copier<'a> {
         upload: Upload,
         replaced: Option<&FileInfo>,
     ) -> Result<Outcome, StepError> {
+        let _turn = self.pace.turn_for(asset.file_size).await;
+        match self.prepare(asset, upload, replaced).await? {
+            Ok(ready) => self.store(&asset.name(), ready, replaced.is_some()).await,
+            Err(outcome) => Ok(outcome),
+        }
+    }
+
+    /// Copies a file that [is cheap to try](is_cheap_to_try) and that neither Nexus was asked about. `None` if nothing was written.
+    pub(super) async fn try_copy(&self, asset: &Asset, upload: Upload) -> Result<Option<Outcome>, StepError> {
+        match self.prepare(asset, upload, None).await? {
+            Ok(ready) => self.store(&asset.name(), ready, false).await.map(Some),
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Reads and checks the file, and the path at the target. The inner error is the outcome if it must not be stored.
+    async fn prepare<'s>(
+        &'s self,
+        asset: &Asset,
+        upload: Upload,
+        replaced: Option<&FileInfo>,
+    ) -> Result<Result<(HeldCopy<'s>, Permit), Outcome>, StepError> {
         let (from, to, path) = (&self.from.api, &self.to.api, &asset.name());
         if upload == Upload::Unsupported {
-            return Ok(Outcome::Left("only the client of its format can upload it".into()));
+            return Ok(Err(Outcome::Left("only the client of its format can upload it".into())));
         }
-        let _turn = self.pace.turn_for(asset.file_size).await;
         let begin = || from.begin_copy(to, (path, upload), FILE_WITHIN);
         let begun = match begin().await {
             // The source may only have closed a connection that waited for the target.
             Err(CopyError::Source(NexusError::Broken { .. })) => match content(from, path).await? {
                 Ok(_) => begin().await,
-                Err(outcome) => return Ok(outcome),
+                Err(outcome) => return Ok(Err(outcome)),
             },
             begun => begun,
         };
         let copy = match begun {
             Ok(copy) => copy,
             Err(CopyError::Source(error @ NexusError::Broken { .. })) => return Err(failed("copy a file")(error)),
-            Err(CopyError::Source(error)) => return not_downloaded(error),
-            Err(CopyError::Target(error)) => return not_uploaded(error),
+            Err(CopyError::Source(error)) => return not_downloaded(error).map(Err),
+            Err(CopyError::Target(error)) => return not_uploaded(error).map(Err),
         };
-        let original = copy.content.clone();
         // A source that takes writes may have got another content since the search.
-        if asset.checksum.matches(&original) == Some(false) && copy.stored_sha1.as_ref() != Some(&original.sha1) {
-            return Ok(Outcome::Left("its content is not the one that was uploaded".into()));
+        if asset.checksum.matches(&copy.content) == Some(false) && copy.stored_sha1.as_ref() != Some(&copy.content.sha1)
+        {
+            return Ok(Err(Outcome::Left("its content is not the one that was uploaded".into())));
         }
         let permit = self.ctx.gate.permit().await?;
         match self.at_target(path).await {
-            Ok(now) if now.as_ref() == replaced => {}
-            Ok(_) => return Ok(Outcome::ChangedAtBoth),
-            Err(error) => return not_uploaded(error),
+            Ok(now) if now.as_ref() == replaced => Ok(Ok((copy, permit))),
+            Ok(_) => Ok(Err(Outcome::ChangedAtBoth)),
+            Err(error) => not_uploaded(error).map(Err),
         }
-        if replaced.is_some() {
+    }
+
+    async fn store(
+        &self,
+        path: &str,
+        (copy, permit): (HeldCopy<'_>, Permit),
+        has_replaced: bool,
+    ) -> Result<Outcome, StepError> {
+        if has_replaced {
             let path = on_one_line(path);
             tracing::info!(pair = self.ctx.pair.name, "replacing {path} at {}", self.to.site.name());
             append_line(&self.ctx.folder_of(self.ctx.input.run.as_str()).join(REPLACED), &path)?;
         }
-        if let Err(error) = copy.finish(permit).await {
+        let original = copy.content.clone();
+        let stored = match original.bytes <= TIMED_BYTES {
+            true => self.pace.timed(Lookup::Upload, copy.finish(permit)).await,
+            false => copy.finish(permit).await,
+        };
+        if let Err(error) = stored {
             return not_uploaded(error);
         }
-        Ok(match content(to, path).await? {
-            Ok(stored) if stored == original => Outcome::Copied { has_replaced: replaced.is_some() },
+        Ok(match content(&self.to.api, path).await? {
+            Ok(stored) if stored == original => Outcome::Copied { has_replaced },
             _ => Outcome::Left("it was uploaded, but a download of this path differs".into()),
         })
     }
@@ -218,6 +255,12 @@ impl<'a> Copier<'a> {
         }
         Ok(written)
     }
+}
+
+/// Whether a copy that turns out to be needless costs no more than asking both Nexuses first. Nothing of a small file is sent before the
+/// target has said that its path is free.
+pub(super) fn is_cheap_to_try(asset: &Asset, upload: Upload) -> bool {
+    is_small(asset.file_size) && matches!(upload, Upload::Put | Upload::Form(_))
 }
 
 /// The uploads to `api` since a `time` of our own clock.

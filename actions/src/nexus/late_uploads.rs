@@ -19,7 +19,8 @@ use understudy_core::{Doubt, Note};
 
 use super::blobs::Searched;
 use super::copier::{
-    Copier, MAY_LACK_VERSIONS, Outcome, REPLACED, Totals, ahead, by_clock_of, content, failed, since_then,
+    Copier, MAY_LACK_VERSIONS, Outcome, REPLACED, Totals, ahead, by_clock_of, content, failed, is_cheap_to_try,
+    since_then,
 };
 use super::divergence::Divergence;
 use super::maven_metadata;
@@ -169,13 +170,20 @@ async fn copy_all(
         }
     }
     let Maven { versions, to_merge, mut written } = maven;
-    for path in to_merge {
+    let versions = &versions;
+    let merge = |path: String| async move {
         let is_copied = |version: &str| versions.contains(&versions.hasher().hash_one((&path, version)));
-        match maven_metadata::merge(&from.api, &to.api, &path, is_copied, &*ctx.gate).await? {
-            true => drop(written.insert(path)),
-            false => sum.leave(&path, MAY_LACK_VERSIONS)?,
+        let is_merged = maven_metadata::merge(&from.api, &to.api, &path, is_copied, &*ctx.gate).await?;
+        Ok::<_, StepError>((path, is_merged))
+    };
+    pace.run_to_their_end(to_merge.into_iter().map(merge), |(path, is_merged)| {
+        if !is_merged {
+            return sum.leave(&path, MAY_LACK_VERSIONS);
         }
-    }
+        written.insert(path);
+        Ok(())
+    })
+    .await?;
     for path in copier.keep_deploys(written, began).await? {
         sum.leave(&path, MAY_LACK_VERSIONS)?;
     }
@@ -220,6 +228,12 @@ async fn take(
     (mode, diverged): (Carry, Timestamp),
 ) -> Result<Outcome, StepError> {
     let (to, path) = (&copier.to.api, &asset.name());
+    if mode == Carry::Copy
+        && is_cheap_to_try(&asset, upload)
+        && let Some(outcome) = copier.try_copy(&asset, upload).await?
+    {
+        return Ok(outcome);
+    }
     let Some(asset) = confirmed(&copier.from.api, asset).await.map_err(failed("look for a file"))? else {
         return Ok(Outcome::NotNeeded);
     };

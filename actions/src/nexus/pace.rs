@@ -3,6 +3,7 @@
 //! A long link needs many requests at once, and a busy Nexus few. Both show in the time of a small request: its fastest answer is the
 //! round trip, and the rest is time in a queue, where users wait too. Start reading at [`Pace::run`].
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -27,6 +28,12 @@ const TOLERATED_DELAY: Duration = Duration::from_millis(100);
 pub(super) enum Lookup {
     Path,
     Search,
+    /// Uploads queue in Nexus long before reads do.
+    Upload,
+}
+
+pub(super) fn is_small(bytes: Option<u64>) -> bool {
+    bytes.is_some_and(|bytes| bytes <= SMALL_BYTES)
 }
 
 pub(super) struct Pace {
@@ -36,20 +43,20 @@ pub(super) struct Pace {
 
 struct State {
     at_once: usize,
-    fastest: [Option<Duration>; 2],
+    fastest: [Option<Duration>; 3],
     /// Requests that began before this say nothing about the current `at_once`.
     changed: Instant,
 }
 
 impl Pace {
     pub(super) fn new() -> Self {
-        let state = State { at_once: AT_FIRST, fastest: [None; 2], changed: Instant::now() };
+        let state = State { at_once: AT_FIRST, fastest: [None; 3], changed: Instant::now() };
         Self { state: Mutex::new(state), large_files: Semaphore::new(LARGE_AT_ONCE) }
     }
 
     /// Waits until a file of this size may be copied. The result must be kept during the copy.
     pub(super) async fn turn_for(&self, bytes: Option<u64>) -> Option<SemaphorePermit<'_>> {
-        if bytes.is_some_and(|bytes| bytes <= SMALL_BYTES) { None } else { self.large_files.acquire().await.ok() }
+        if is_small(bytes) { None } else { self.large_files.acquire().await.ok() }
     }
 
     /// The results of `tasks` in any order. A task is taken from the iterator only when it may start.
@@ -60,6 +67,21 @@ impl Pace {
             running.extend(tasks.by_ref().take(room));
             running.poll_next_unpin(cx)
         })
+    }
+
+    /// Hands the result of each task to `take`. After the first error no task starts, but those that run are not interrupted.
+    pub(super) async fn run_to_their_end<T, E>(
+        &self,
+        tasks: impl Iterator<Item = impl Future<Output = Result<T, E>>>,
+        mut take: impl FnMut(T) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let (has_failed, mut ended) = (AtomicBool::new(false), Ok(()));
+        let mut results = self.run(until(tasks, &has_failed));
+        while let Some(result) = results.next().await {
+            ended = ended.and(result.and_then(&mut take));
+            has_failed.store(ended.is_err(), Ordering::Relaxed);
+        }
+        ended
     }
 
     /// Awaits a small `request` to production, and adapts the pace to its time.
@@ -83,6 +105,10 @@ impl Pace {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn until<T>(mut tasks: impl Iterator<Item = T>, has_failed: &AtomicBool) -> impl Iterator<Item = T> {
+    std::iter::from_fn(move || if has_failed.load(Ordering::Relaxed) { None } else { tasks.next() })
 }
 
 #[cfg(test)]
@@ -117,6 +143,23 @@ mod tests {
         pace.timed(Lookup::Search, async { Ok::<_, ()>(()) }).await.unwrap();
 
         assert_eq!(at_once(&pace, |_| 300).await, 32);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_an_error_the_running_tasks_end_and_no_other_starts() {
+        let task = |n: u64| async move {
+            tokio::time::sleep(Duration::from_millis(n)).await;
+            if n == 0 { Err("the first one") } else { Ok(n) }
+        };
+        let mut done = Vec::new();
+        let take = |n| {
+            done.push(n);
+            Ok(())
+        };
+
+        let ended = Pace::new().run_to_their_end((0..100).map(task), take).await;
+
+        assert_eq!((ended, done), (Err("the first one"), Vec::from_iter(1..8)));
     }
 
     #[test]

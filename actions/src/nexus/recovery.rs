@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use understudy_clients::clock;
 use understudy_clients::nexus::assets::Asset;
@@ -21,9 +22,9 @@ use understudy_clients::text::brief;
 use understudy_core::note::INCOMPLETE;
 
 use super::blobs::Searched;
-use super::copier::{Copier, MAY_LACK_VERSIONS, Outcome, Totals, failed, on_one_line};
+use super::copier::{Copier, MAY_LACK_VERSIONS, Outcome, Totals, failed, is_cheap_to_try, on_one_line};
+use super::index::{Ids, Index};
 use super::maven_metadata::{self, Recovered};
-use super::pace::Lookup;
 use super::uploads::{Uploads, Wanted, confirmed};
 use crate::context::estimate::{Estimate, size};
 use crate::context::state_file::{append_line, save};
@@ -116,8 +117,15 @@ struct Recovery<'a> {
     copier: Copier<'a>,
     request: Request<'a>,
     format: String,
-    /// The file with the missing assets, and with Maven's metadata above them.
+    /// The file with a [`Found`] for each missing asset, and for Maven's metadata above them.
     found: PathBuf,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Found {
+    asset: Asset,
+    /// Only the search index was asked about it. Its copy shows whether it is missing.
+    is_presumed: bool,
 }
 
 /// What the search has counted.
@@ -125,6 +133,8 @@ struct Recovery<'a> {
 struct Missing {
     files: u64,
     bytes: u64,
+    /// How many files production has with another content, or cannot serve.
+    differing: usize,
 }
 
 impl Recovery<'_> {
@@ -132,21 +142,26 @@ impl Recovery<'_> {
         let (ctx, site) = (self.copier.ctx, self.copier.to.site.name());
         let Request { path, point, is_dry_run } = self.request;
         self.warn_of_clean_up().await?;
-        let mut sum = Totals::begin(ctx, LEFT)?;
-        let missing = self.search(&mut sum).await?;
+        let (mut missing, mut sum) = self.search(!is_dry_run).await?;
+        let mut room = self.refuse_without_room(&missing).await;
+        // The index may be incomplete, which must not refuse a recovery.
+        if room.is_err() && !is_dry_run {
+            (missing, sum) = self.search(false).await?;
+            room = self.refuse_without_room(&missing).await;
+        }
+        room?;
+        if !is_dry_run {
+            self.copy(&mut missing, &mut sum).await?;
+        }
         if missing.files == 0 && sum.there + sum.left == 0 {
             return Err(StepError::permanent(format!(
                 "{point} has no file under {path}: check the path, or choose an older point"
             )));
         }
-        let (files, bytes) = (missing.files, size(missing.bytes));
-        ctx.gate.progress(format!("missing at {site}: {files} files, {bytes} in all"));
-        self.refuse_without_room(&missing).await?;
-        let differing = sum.left;
         if !is_dry_run {
-            self.copy(&missing, &mut sum).await?;
             self.correct_metadata(&mut sum).await?;
         }
+        let (files, bytes, differing) = (missing.files, size(missing.bytes), missing.differing);
         let Totals { copied, there, left, list, .. } = sum;
         if !is_dry_run && left > differing {
             ctx.note(INCOMPLETE, &true).await?;
@@ -195,49 +210,77 @@ impl Recovery<'_> {
         self.format == "maven2" && maven_metadata::is_metadata(&asset.path)
     }
 
-    async fn search(&self, sum: &mut Totals) -> Result<Missing, StepError> {
-        let (Copier { ctx, from, .. }, names) = (&self.copier, self.found.with_file_name(MISSING));
-        save(&self.found, "").and(save(&names, ""))?;
+    /// - `may_presume`: whether a small file that the index lacks counts as missing.
+    async fn search(&self, may_presume: bool) -> Result<(Missing, Totals), StepError> {
+        let Copier { ctx, from, to, pace } = &self.copier;
+        let mut sum = Totals::begin(ctx, LEFT)?;
+        save(&self.found, "").and(save(&self.found.with_file_name(MISSING), ""))?;
         let repository = Some(self.request.repository().to_owned());
         let wanted = Wanted { repository, ..Wanted::between(Timestamp::MIN, Timestamp::MAX) };
-        let mut uploads = Uploads::open(&from.site, &from.api, wanted, Searched::default())
-            .await
-            .map_err(failed("list repositories"))?;
+        let (uploads, index) = tokio::join!(
+            Uploads::open(&from.site, &from.api, wanted, Searched::default()),
+            Index::open(&to.api, pace, self.request.repository())
+        );
+        let mut uploads = uploads.map_err(failed("list repositories"))?;
         let (mut missing, mut has_warned) = (Missing::default(), false);
         while let Some(batch) = self.copier.next_batch(&from.site, &mut uploads, &mut has_warned).await? {
             ctx.gate.check_cancelled().await?;
             ctx.gate.progress(format!("{} files are missing so far; {}", missing.files, uploads.progress()));
             let (metadata, mut files): (Vec<_>, Vec<_>) = batch.into_iter().partition(|one| self.is_metadata(one));
-            for one in metadata {
+            for asset in metadata {
                 let is_concerned =
                     |folder: &str| self.request.includes(folder) || self.request.path.starts_with(folder);
-                if one.name().strip_suffix(METADATA).is_some_and(is_concerned) {
-                    append_line(&self.found, &json!(one).to_string())?;
+                if asset.name().strip_suffix(METADATA).is_some_and(is_concerned) {
+                    append_line(&self.found, &json!(Found { asset, is_presumed: false }).to_string())?;
                 }
             }
             files.retain(|one| self.request.includes(&one.name()));
-            let compare = |one: Asset| async move { (one.name(), self.compare(one).await) };
-            let mut compared = self.copier.pace.run(files.into_iter().map(compare));
-            while let Some((name, result)) = compared.next().await {
+            let indexed = &(&index, index.look_up(&files).await);
+            let judge = |one: Asset| async move { (one.name(), self.judge(one, indexed, may_presume).await) };
+            let mut judged = pace.run(files.into_iter().map(judge));
+            while let Some((name, result)) = judged.next().await {
                 match result.map_err(failed("look for a file"))? {
-                    Ok(one) => {
+                    Ok(found) => {
                         missing.files += 1;
-                        missing.bytes += one.file_size.unwrap_or(0);
-                        append_line(&self.found, &json!(one).to_string())
-                            .and(append_line(&names, &on_one_line(&name)))?;
+                        missing.bytes += found.asset.file_size.unwrap_or(0);
+                        append_line(&self.found, &json!(found).to_string())?;
+                        if !found.is_presumed {
+                            self.list_as_missing(&name)?;
+                        }
                     }
                     Err(outcome) => sum.add(&name, &outcome)?,
                 }
             }
         }
-        Ok(missing)
+        Ok((Missing { differing: sum.left, ..missing }, sum))
+    }
+
+    fn list_as_missing(&self, name: &str) -> Result<(), StepError> {
+        append_line(&self.found.with_file_name(MISSING), &on_one_line(name))
+    }
+
+    /// The file if it is to be copied; otherwise why not.
+    async fn judge(
+        &self,
+        asset: Asset,
+        (index, ids): &(&Index<'_>, Ids),
+        may_presume: bool,
+    ) -> Result<Result<Found, Outcome>, NexusError> {
+        if index.has(&asset, ids).await {
+            return Ok(Err(Outcome::IsThere));
+        }
+        if may_presume && is_cheap_to_try(&asset, self.upload_of(&asset)) && !self.is_of_replaced_file(&asset).await? {
+            return Ok(Ok(Found { asset, is_presumed: true }));
+        }
+        Ok(self.compare(asset).await?.map(|asset| Found { asset, is_presumed: false }))
+    }
+
+    fn upload_of(&self, asset: &Asset) -> Upload {
+        Upload::of(&self.format, &asset.path)
     }
 
     /// The file if production lacks it; otherwise why it is not copied.
     async fn compare(&self, asset: Asset) -> Result<Result<Asset, Outcome>, NexusError> {
-        if is_indexed(&self.copier, &asset).await == Some(true) {
-            return Ok(Err(Outcome::IsThere));
-        }
         let Some(asset) = confirmed(&self.copier.from.api, asset).await? else { return Ok(Err(Outcome::NotNeeded)) };
         Ok(match self.copier.at_target(&asset.name()).await {
             Ok(None) if self.is_of_replaced_file(&asset).await? => {
@@ -289,28 +332,28 @@ impl Recovery<'_> {
         }
     }
 
-    async fn copy(&self, missing: &Missing, sum: &mut Totals) -> Result<(), StepError> {
-        let copy = |found: Result<Asset, StepError>| async move {
-            let asset = found?;
-            let outcome = match self.is_metadata(&asset) {
-                true => None,
-                false => Some(self.copier.copy(&asset, Upload::of(&self.format, &asset.path), None).await?),
-            };
-            Ok::<_, StepError>((asset.name(), outcome))
+    /// Corrects `missing` by the presumed files that are not.
+    async fn copy(&self, missing: &mut Missing, sum: &mut Totals) -> Result<(), StepError> {
+        let copy = |found: Result<Found, StepError>| async move {
+            let found = found?;
+            let (name, bytes) = (found.asset.name(), found.asset.file_size.unwrap_or(0));
+            let result = if self.is_metadata(&found.asset) { None } else { Some(self.copy_one(found).await?) };
+            Ok::<_, StepError>((name, bytes, result))
         };
         let (mut copies, estimate, mut done) = (self.copier.pace.run(self.found()?.map(copy)), Estimate::since(0), 0);
         while let Some(copied) = copies.next().await {
-            match copied? {
-                (_, None) => continue,
-                (name, Some(Outcome::NotNeeded)) => {
-                    sum.leave(&name, "Nexus on the recovery point does not serve it")?
+            let (name, bytes, Some(result)) = copied? else { continue };
+            done += u64::from(result.is_ok());
+            match result {
+                Ok(Outcome::NotNeeded) => sum.leave(&name, "Nexus on the recovery point does not serve it")?,
+                Ok(Outcome::ChangedAtBoth) => sum.leave(&name, "a user has uploaded to this path meanwhile")?,
+                Ok(outcome) => sum.add(&name, &outcome)?,
+                Err(outcome) => {
+                    (missing.files, missing.bytes) = (missing.files - 1, missing.bytes - bytes);
+                    missing.differing += usize::from(matches!(outcome, Outcome::Left(_)));
+                    sum.add(&name, &outcome)?;
                 }
-                (name, Some(Outcome::ChangedAtBoth)) => {
-                    sum.leave(&name, "a user has uploaded to this path meanwhile")?
-                }
-                (name, Some(outcome)) => sum.add(&name, &outcome)?,
             }
-            done += 1;
             let (files, bytes, left) = (missing.files, size(missing.bytes), estimate.time_left(done, missing.files));
             self.copier
                 .ctx
@@ -320,30 +363,53 @@ impl Recovery<'_> {
         Ok(())
     }
 
+    /// The inner error is the outcome of a file that was not missing after all.
+    async fn copy_one(&self, Found { mut asset, is_presumed }: Found) -> Result<Result<Outcome, Outcome>, StepError> {
+        let (name, upload) = (asset.name(), self.upload_of(&asset));
+        if is_presumed {
+            if let Some(outcome) = self.copier.try_copy(&asset, upload).await? {
+                return self.list_as_missing(&name).map(|()| Ok(outcome));
+            }
+            asset = match self.compare(asset).await.map_err(failed("look for a file"))? {
+                Ok(asset) => asset,
+                Err(outcome) => return Ok(Err(outcome)),
+            };
+            self.list_as_missing(&name)?;
+        }
+        self.copier.copy(&asset, upload, None).await.map(Ok)
+    }
+
     async fn correct_metadata(&self, sum: &mut Totals) -> Result<(), StepError> {
-        let Copier { ctx, from, to, .. } = &self.copier;
+        let Copier { ctx, from, to, pace } = &self.copier;
         let (began, mut written, mut done) = (clock::timestamp(), BTreeSet::new(), 0);
         // A snapshot gets into its list once it has its own metadata.
         for is_list in [false, true] {
-            for asset in self.found()? {
-                let (path, is_metadata) = asset.map(|one| (one.name(), self.is_metadata(&one)))?;
+            let recover = |found: Result<Found, StepError>| async move {
+                let (path, is_metadata) = found.map(|one| (one.asset.name(), self.is_metadata(&one.asset)))?;
                 if !is_metadata || maven_metadata::lists_versions(&path) != is_list {
-                    continue;
+                    return Ok(None);
                 }
-                match maven_metadata::recover(&from.api, &to.api, &path, &*ctx.gate).await? {
-                    Recovered::Unchanged => {}
-                    Recovered::Written => written.extend(is_list.then_some(path)),
-                    Recovered::Failed => sum.leave(&path, MAY_LACK_VERSIONS)?,
+                Ok::<_, StepError>(Some((maven_metadata::recover(&from.api, &to.api, &path, &*ctx.gate).await?, path)))
+            };
+            let count = |recovered: Option<(Recovered, String)>| {
+                match recovered {
+                    None => return Ok(()),
+                    Some((Recovered::Unchanged, _)) => {}
+                    Some((Recovered::Written, path)) => written.extend(is_list.then_some(path)),
+                    Some((Recovered::Failed, path)) => sum.leave(&path, MAY_LACK_VERSIONS)?,
                 }
                 done += 1;
                 ctx.gate.progress(format!("{done} metadata files of Maven are checked"));
-            }
+                Ok(())
+            };
+            // An interruption could fall between a list and its checksums.
+            pace.run_to_their_end(self.found()?.map(recover), count).await?;
         }
         let unsure = self.copier.keep_deploys(written, began).await?;
         unsure.iter().try_for_each(|path| sum.leave(path, MAY_LACK_VERSIONS))
     }
 
-    fn found(&self) -> Result<impl Iterator<Item = Result<Asset, StepError>>, StepError> {
+    fn found(&self) -> Result<impl Iterator<Item = Result<Found, StepError>>, StepError> {
         let unread = |error: std::io::Error| StepError::NotNoted(format!("{}: {error}", self.found.display()));
         let lines = BufReader::new(File::open(&self.found).map_err(unread)?).lines();
         Ok(lines.map(move |line| line.and_then(|line| Ok(serde_json::from_str(&line)?)).map_err(unread)))
@@ -356,15 +422,6 @@ fn unless_answered<T>(error: NexusError) -> Result<Option<T>, NexusError> {
         NexusError::Status { status, .. } if status.as_u16() <= 500 => Ok(None),
         error => Err(error),
     }
-}
-
-/// Whether the search finds the file, and the database confirms that. A HEAD request would count as its download, and a whole
-/// repository would then be spared by every policy about unused files.
-async fn is_indexed(Copier { to, pace, .. }: &Copier<'_>, asset: &Asset) -> Option<bool> {
-    let query = [("repository", asset.repository.as_str()), ("sha1", asset.checksum.sha1.as_ref()?)];
-    let found = pace.timed(Lookup::Search, to.api.search(&query)).await.ok()?;
-    let now = to.api.asset(found.iter().find(|one| one.path == asset.path)?.id.as_ref()?).await.ok()??;
-    Some(now.path == asset.path && now.checksum.sha1 == asset.checksum.sha1)
 }
 
 #[cfg(test)]

@@ -38,6 +38,8 @@ pub struct Inside {
     pub has_read_only_mode: bool,
     /// Otherwise its search finds nothing.
     pub has_index: bool,
+    /// Otherwise a search for several checksums finds nothing.
+    pub searches_many: bool,
     /// Requests whose path has this part get 500.
     pub failing_path: Option<&'static str>,
     pub may_see_node: bool,
@@ -75,6 +77,7 @@ impl FakeNexus {
             edition: Some("OSS"),
             uses_postgresql: false,
             has_read_only_mode: true,
+            searches_many: true,
             has_index: true,
             failing_path: None,
             may_see_node: true,
@@ -97,6 +100,7 @@ impl FakeNexus {
             .route("/service/extdirect/poll/rapture_State_get", get(ui_state))
             .route("/service/rest/v1/assets", get(assets))
             .route("/service/rest/v1/assets/{id}", get(asset))
+            .route("/service/rest/v1/search", get(search_components))
             .route("/service/rest/v1/search/assets", get(search))
             .route("/repository/{*path}", get(download).put(upload).delete(delete))
             .layer(axum::middleware::from_fn_with_state(inside.clone(), front))
@@ -257,6 +261,7 @@ fn listed(inside: &Inside) -> impl Iterator<Item = Value> {
             (content.as_ref().ok().map(|bytes| sha256(bytes)), name.split_once('/').unwrap());
         json!({
             "id": sha256(name.as_bytes()), "repository": repository, "path": format!("/{path}"),
+            "fileSize": content.as_ref().ok().map(Bytes::len),
             "checksum": { "sha256": digest, "sha1": digest.as_deref().map(short) },
             "lastModified": jiff::Timestamp::from_second(*at).unwrap().to_string().replace('Z', ".000+00:00"),
         })
@@ -271,6 +276,16 @@ async fn search(State(inside): State<Shared>, Query(query): Query<BTreeMap<Strin
     let inside = inside.lock().unwrap();
     let matches = |one: &Value| query.iter().all(|(key, value)| one[key] == *value || one["checksum"][key] == *value);
     json!({ "items": Vec::from_iter(listed(&inside).filter(|one| inside.has_index && matches(one))) }).to_string()
+}
+
+async fn search_components(State(inside): State<Shared>, Query(query): Query<BTreeMap<String, String>>) -> String {
+    let inside = inside.lock().unwrap();
+    let sums = Vec::from_iter(query["sha1"].split(' ').filter(|_| inside.has_index && inside.searches_many));
+    let matches = |one: &Value| {
+        one["repository"] == query["repository"] && sums.iter().any(|sum| one["checksum"]["sha1"] == *sum)
+    };
+    json!({ "items": Vec::from_iter(listed(&inside).filter(matches).map(|one| json!({ "assets": [one] }))) })
+        .to_string()
 }
 
 /// Two entries a page, in the order of their paths.

@@ -1,5 +1,5 @@
 # assets.sh - what the daemon costs a Nexus with many assets, and how long its runs take there, with the settings that `init` writes.
-# The assets are rows that are inserted into H2, and share one blob. Each size adds a row to tests/bench/results/assets.jsonl.
+# The assets are rows that are inserted into H2, and each gets the two files of a blob. Each size adds a row to tests/bench/results/assets.jsonl.
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
 assets() { # COUNT... | idle. The counts rise. A lab that is up is used.
@@ -8,7 +8,8 @@ assets() { # COUNT... | idle. The counts rise. A lab that is up is used.
   for count in "$@"; do [[ $count =~ ^[0-9]+$ ]] || die "not a number of assets: $count"; done
   scenario=assets
   if [ ! -e "$LAB" ]; then
-    OSD_BYTES=$((16 << 30)) LAB_VOLUME=8Gi LAB_GRACE=15 LAB_TAKEOVER=clone up_sites
+    # ext4 has one inode for each 16 KiB.
+    OSD_BYTES=$((16 << 30)) LAB_VOLUME=$((count / 30000 + 2))Gi LAB_GRACE=15 LAB_TAKEOVER=clone up_sites
     touch "$LAB/spent"
     run_init --no-drill
     expect "a gets a Maven repository" make_repository maven
@@ -25,13 +26,9 @@ with_assets() { # COUNT
   slowly 900 "a point has the assets" seen ".verdict == \"Up\" and .point > $(now_ms)"
   since=$SECONDS; expect "a drill passes" understudy_ drill "$pair" --wait
   figure drill_s $((SECONDS - since))
+  expect "it has read every file" report_shows 'all [0-9]+ files and directories can be read'
+  figure check_s "$(durations | jq '.check / 1000 | round')"
 
-  figure nexus_percent "$(nexus_percent)"
-  send_signal STOP us/understudy
-  figure nexus_alone_percent "$(nexus_percent)"
-  since=$(nexus_ticks); expect "Nexus lists one page" nexus_at a 'assets?repository=maven' -m 900
-  figure page_cpu_s "$(jq -n "($(nexus_ticks) - $since) / 100")"
-  send_signal CONT us/understudy
   slowly 400 "the next point has arrived" seen ".verdict == \"Up\" and .point > $(now_ms)"
 
   late=$(upload_jar); sleep 2; on_volume a 'sync -f .'
@@ -47,7 +44,7 @@ with_assets() { # COUNT
   figure carry_s "$(durations | jq '.carry / 1000 | round')"
   expect "a has the late upload" admin_curl -o /dev/null "http://a:$port/repository/maven/$late"
   journal_verifies
-  jq -nc --arg at "$(date -u +%FT%TZ)" --arg commit "$(commit)" --argjson assets "$1" "${figures[@]}" '$ARGS.named' |
+  jq -nc --arg at "$(date -u +%FT%TZ)" --arg commit "$(cat "$programs/commit" 2>/dev/null || commit)" --argjson assets "$1" "${figures[@]}" '$ARGS.named' |
     tee -a "$root/tests/bench/results/assets.jsonl"
 }
 
@@ -59,7 +56,11 @@ upload_jar() {
 
 # Into a copy of the database, which then replaces that of the stopped process.
 insert_assets() { # COUNT
-  local path; path=$(upload_jar); sleep 2
+  local path first; path=$(upload_jar); sleep 2
+  # The first rows belong to uploads.
+  first=$(($(cat "$LAB/assets" 2>/dev/null || echo 100) + 1)); echo "$1" >"$LAB/assets"
+  expect "the volume gets their files" on_volume a \
+    "/usr/bin/python3 - $first $1 $(sha1sum <"$LAB/users/first/1" | cut -c1-40) $(stat -c %s "$LAB/users/first/1"); sync -f ." <"$here/machinery/blobs.py"
   send_signal STOP a/nexus; on_volume a 'cat db/nexus.mv.db' >"$LAB/nexus.mv.db"
   expect "the repository gets $1 assets" java -Xmx6g -cp "$(find "$UNDERSTUDY_NEXUS" -name 'h2-*.jar')" org.h2.tools.Shell -user '' -password '' \
     -url "jdbc:h2:$LAB/nexus;CACHE_SIZE=2000000" -sql "
@@ -81,7 +82,7 @@ nexus_percent() {
   jq -n "($(nexus_ticks) - $before) / $((SECONDS - since)) * 100 | round / 100"
 }
 
-# The same by thread, in turns with and without the daemon. For long after its start, a JVM spends much of its time on compiling.
+# That figure in turns with and without the daemon. For long after its start, a JVM spends much of its time on compiling.
 idle_cost() {
   local turn before since
   thread_ticks() {

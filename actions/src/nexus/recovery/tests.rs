@@ -35,6 +35,34 @@ async fn what_is_missing_under_the_path_comes_back_once_and_nothing_is_replaced(
 }
 
 #[tokio::test]
+async fn the_counts_are_right_whatever_the_index_knows_and_a_search_takes_many_files() {
+    for (has_index, searches_many, searches, asked_for_kept) in
+        [(true, true, 1, false), (true, false, 7, false), (false, false, 1, true)]
+    {
+        let sites = Sites::new().await;
+        for (name, content) in [("gone", "1"), ("lost", "2"), ("kept", "3"), ("replaced", "4")] {
+            sites.point.put(&format!("maven-releases/{name}"), content, 1);
+        }
+        sites.point.put("maven-releases/gone.sha1", "5", 1);
+        sites.point.put("maven-releases/replaced.sha1", "6", 1);
+        sites.production.put("maven-releases/kept", "3", 1);
+        sites.production.put("maven-releases/replaced", "newer", 2);
+        sites.production.inside().has_index = has_index;
+        sites.production.inside().searches_many = searches_many;
+
+        let done = sites.recover("maven-releases", false).await.unwrap();
+
+        assert!(done.starts_with("missing at gz: 3 files") && done.ends_with("gz: 3, there already: 1"), "{done}");
+        let listed = std::fs::read_to_string(sites.state.path().join("runs/nexus-7-failover").join(MISSING)).unwrap();
+        assert_eq!(listed.lines().count(), 3, "{listed}");
+        assert_eq!(sites.served("maven-releases/replaced"), "newer");
+        let asked = sites.production.inside().asked.clone();
+        assert_eq!(asked.iter().filter(|path| path.ends_with("search/assets")).count(), searches, "{asked:?}");
+        assert_eq!(asked.iter().any(|path| path.ends_with("/kept")), asked_for_kept, "{asked:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_metadata_lists_the_versions_that_production_has_afterwards_in_their_order() {
     let metadata = |all: &str| -> &'static str {
         let versions = Vec::from_iter(all.split(' ').map(|one| format!("<version>{one}</version>"))).concat();

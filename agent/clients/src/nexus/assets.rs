@@ -63,6 +63,19 @@ pub(super) struct Page {
     continuation_token: Option<String>,
 }
 
+/// A page of the search for components, each of which has one or more files.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Components {
+    items: Vec<Component>,
+    continuation_token: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Component {
+    assets: Vec<Asset>,
+}
+
 impl NexusApi {
     /// The files of `repository` whose path begins with `prefix`. `None` if the repository has too many files to list.
     pub async fn assets(&self, repository: &str, prefix: &str) -> Result<Option<Vec<Asset>>, NexusError> {
@@ -96,6 +109,14 @@ impl NexusApi {
     /// The first files that match `query`, as far as the search index knows them. It may lag behind the database.
     pub async fn search(&self, query: &[(&str, &str)]) -> Result<Vec<Asset>, NexusError> {
         Ok(self.list::<Page>("the search", "service/rest/v1/search/assets", query).await?.items)
+    }
+
+    /// The files of each component of `repository` that has a file with one of these SHA-1 sums, as far as the search index knows
+    /// them. `None` if they are more than a page. [`Self::search`] takes only one sum.
+    pub async fn search_components(&self, repository: &str, sums: &[&str]) -> Result<Option<Vec<Asset>>, NexusError> {
+        let query = [("repository", repository), ("sha1", &sums.join(" "))];
+        let page: Components = self.list("the search", "service/rest/v1/search", &query).await?;
+        Ok(page.continuation_token.is_none().then(|| page.items.into_iter().flat_map(|one| one.assets).collect()))
     }
 
     /// The file with this id, if the database has it.

@@ -100,7 +100,7 @@ impl NexusApi {
     pub async fn begin_copy<'a>(
         &self,
         target: &'a NexusApi,
-        (artifact, upload): (&'a str, Upload),
+        (artifact, upload): (&str, Upload),
         within: Duration,
     ) -> Result<HeldCopy<'a>, CopyError> {
         let deadline = Instant::now() + within;
@@ -111,7 +111,7 @@ impl NexusApi {
         let envelope = Envelope::of(upload, artifact);
         let size = file.size_hint().exact().map(|size| size + (envelope.head.len() + envelope.tail.len()) as u64);
         let (pieces, rest) = mpsc::channel(1);
-        let mut request = Box::pin(target.send_file(artifact, envelope.boundary, (rest, size), within));
+        let mut request = Box::pin(target.send_file(artifact.to_owned(), envelope.boundary, (rest, size), within));
         let read = async {
             let (mut digests, mut held) = (Digests::default(), BytesMut::from(envelope.head.as_bytes()));
             let mut has_begun = false;
@@ -149,7 +149,7 @@ impl NexusApi {
     /// - `boundary`: set if the pieces are those of a form.
     async fn send_file(
         &self,
-        artifact: &str,
+        artifact: String,
         boundary: Option<String>,
         (mut rest, size): (mpsc::Receiver<Piece>, Option<u64>),
         within: Duration,
@@ -159,13 +159,13 @@ impl NexusApi {
             _ => reqwest::Body::wrap(Pieces { rest, size, has_ended: false }),
         };
         let target = self.endpoint.clone().within(within);
-        let Some(boundary) = boundary else { return self.put(target, artifact, body).await };
+        let Some(boundary) = boundary else { return self.put(target, &artifact, body).await };
         let repository = artifact.split('/').next().unwrap_or_default();
         let request = self
             .request(Method::POST, "service/rest/v1/components", &[("repository", repository)])
             .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
             .body(body);
-        self.checked(artifact, target.call(request, MAX_ANSWER).await?).await.map(drop)
+        self.checked(&artifact, target.call(request, MAX_ANSWER).await?).await.map(drop)
     }
 }
 
