@@ -1,11 +1,12 @@
 //! A closed segment in a small fraction of its space. Reading it gives the same lines again, byte for byte.
 //!
 //! Hashes cannot be compressed, but they follow from the content. So the file has only the two ends of its chain: a line with the
-//! SHA-256 of all that follows, a line with the [`Head`], and then gzip of one `{"at":…,"record":…}` for each record. Start reading at
-//! [`pack`].
+//! SHA-256 of all that follows, a line with the [`Head`], and then gzip of one `{"at":…,"record":…}` for each record. The head
+//! repeats the few records that are not routine, so that a search need not unpack the others. Start reading at [`pack`].
 
 use std::io::{self, BufRead, BufReader, Cursor, Read, Write};
 
+use data_encoding::BASE64;
 use flate2::Compression;
 use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
@@ -18,6 +19,8 @@ use super::routine::is_routine;
 const VERSION: u32 = 1;
 /// Larger than the window of gzip, which the decoder copies after each read.
 const BUFFER_BYTES: usize = 256 << 10;
+/// Events are repeated if they are at most one part in so many of a segment. With more of them, a search would save little time.
+const EVENTS_SHARE: usize = 10;
 
 /// Where a packed segment lies in the chain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -27,6 +30,10 @@ pub struct Head {
     pub before: Link,
     /// Its last line.
     pub end: Link,
+    /// Base64 of gzip of the records that are not routine, each after the number of its line and a space. It is left out if they are
+    /// many, and earlier releases neither write nor read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    events: Option<String>,
 }
 
 /// The content of the packed file of the segment `plain`.
@@ -39,18 +46,28 @@ pub fn pack(plain: &[u8]) -> io::Result<Vec<u8>> {
     let entry = |line: Option<&[u8]>| line.and_then(|line| line::decode(line).ok()).ok_or_else(damaged);
     let first = entry(lines().next())?;
     let before = Link { seq: first.seq.saturating_sub(1), hash: first.prev };
-    let mut rest = serde_json::to_vec(&Head { v: VERSION, before, end: entry(lines().next_back())?.link() })?;
-    rest.push(b'\n');
-    let mut gzip = GzEncoder::new(rest, Compression::default());
-    for line in lines() {
-        gzip.write_all(&line::unchained(line).ok_or_else(damaged)?)?;
+    let (mut gzip, mut events) = (GzEncoder::new(Vec::new(), Compression::default()), Vec::new());
+    for (number, line) in (1_u64..).zip(lines()) {
+        let record = line::unchained(line).ok_or_else(damaged)?;
+        gzip.write_all(&record)?;
+        if let Some(event) = str::from_utf8(&record).ok().filter(|text| !is_routine(text)) {
+            write!(events, "{number} {event}")?;
+        }
     }
-    let rest = gzip.finish()?;
+    let events = (events.len() <= plain.len() / EVENTS_SHARE).then(|| compressed(&events)).transpose()?;
+    let head = serde_json::to_vec(&Head { v: VERSION, before, end: entry(lines().next_back())?.link(), events })?;
+    let rest = [head, b"\n".into(), gzip.finish()?].concat();
     let packed = [line::sha256(&rest).as_bytes(), b"\n", &rest].concat();
 
     let mut again = Vec::with_capacity(plain.len());
     Unpacked::of(packed.clone()).map_err(|_| damaged())?.read_to_end(&mut again)?;
     if again == plain { Ok(packed) } else { Err(damaged()) }
+}
+
+fn compressed(events: &[u8]) -> io::Result<String> {
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
+    gzip.write_all(events)?;
+    Ok(BASE64.encode(&gzip.finish()?))
 }
 
 /// Reads as the segment that was packed.
@@ -84,6 +101,18 @@ impl Unpacked {
     /// # Errors
     /// The number of a line that cannot be read, and why.
     pub fn skim(mut self, mut see: impl FnMut(Entry)) -> Result<(), (u64, BadLine)> {
+        if let Some(events) = &self.head.events {
+            let unreadable = || (1, BadLine::Damaged("its list of events cannot be read".into()));
+            let gzip = BASE64.decode(events.as_bytes()).map_err(|_| unreadable())?;
+            for event in BufReader::new(GzDecoder::new(&gzip[..])).lines() {
+                let event = event.map_err(|_| unreadable())?;
+                let (number, text) = event.split_once(' ').ok_or_else(unreadable)?;
+                let number: u64 = number.parse().map_err(|_| unreadable())?;
+                let seq = self.head.before.seq.saturating_add(number);
+                see(line::decode_unchained(seq, text).map_err(|bad| (number, bad))?);
+            }
+            return Ok(());
+        }
         let mut text = String::new();
         for number in 1.. {
             text.clear();

@@ -267,6 +267,9 @@ fn may_skim(segment: &Segment, next: Option<&Segment>, routine: &Routine) -> Res
     let Some(next) = next.filter(|_| segment.is_packed() && !matches!(routine, Routine::Everywhere)) else {
         return Ok(false);
     };
+    if matches!(routine, Routine::Nowhere) {
+        return Ok(true);
+    }
     Ok(first_entry(segment)?.zip(first_entry(next)?).is_some_and(|(first, next)| !routine.is_needed(&first, &next)))
 }
 

@@ -48,6 +48,32 @@ fn a_reader_gets_the_routine_records_of_packed_segments_only_where_it_needs_them
 }
 
 #[test]
+fn the_events_among_many_routine_records_are_read_without_unpacking_those() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut journal, _) = Journal::open(dir.path(), ROOMY).unwrap();
+    let routine = vec![Record::ClockError { pair: "nexus".into(), error_ms: None }; 100];
+    for n in 0..3 {
+        journal.append(at(n), &[&routine[..], &[started()], &routine].concat(), false).unwrap();
+        journal.rotate(at(n), &snapshot()).unwrap();
+    }
+    let skimmed = || {
+        let is_event = |entry: &mut Entry| !matches!(entry.record, Record::ClockError { .. });
+        let read = read_some_from(dir.path(), 0, &Routine::Nowhere, is_event).unwrap();
+        Vec::from_iter(read.into_iter().map(|entry| (entry.seq, entry.at, entry.record)))
+    };
+    let (all, events) = (read_all(dir.path()).unwrap(), skimmed());
+
+    assert_eq!(pack_all(dir.path()), 2);
+    assert_eq!(read_all(dir.path()).unwrap(), all);
+    let packed = fs::read(file(&dir, 2, "packed")).unwrap();
+    let head = packed.split_inclusive(|byte| *byte == b'\n').nth(1).unwrap();
+    fs::write(file(&dir, 2, "packed"), [line::sha256(head).as_bytes(), b"\n", head].concat()).unwrap();
+
+    assert_eq!(events.len(), 6);
+    assert_eq!(skimmed(), events);
+}
+
+#[test]
 fn the_journals_of_earlier_releases_can_be_packed() {
     let stored = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/format-1")).unwrap();
     let journals = stored.filter_map(|folder| fs::read(folder.unwrap().path().join("journal-000001.jsonl")).ok());
