@@ -728,7 +728,7 @@ impl EventLoop {
     }
 
     fn follow(&mut self, fresh: Reloaded) -> anyhow::Result<()> {
-        let Reloaded { loaded, policy, prepared, versions } = fresh;
+        let Reloaded { loaded, policy, encoded, prepared, versions } = fresh;
         let (known, leads) = (self.policy.pairs.len(), self.leads(PairId(0)));
         // A replica also reloads for new images, perhaps while these settings were read.
         let kept = self.policy.pairs.iter().zip(&policy.pairs).filter(|(old, new)| old.name == new.name);
@@ -760,7 +760,7 @@ impl EventLoop {
         // The first command journals the new policy. Each record must come under a policy that has its pair.
         commands.splice(1..1, following.into_iter().map(Command::Journal));
         commands.splice(0..0, resolved.into_iter().map(Command::Journal));
-        commands.extend(self.recorder.change_policy(&policy).map(Command::Journal));
+        commands.extend(self.recorder.change_policy(encoded).map(Command::Journal));
         self.state = Some(state);
         // Readings of replaced probes are dropped, and one of them may have been a sign of life: no promote begins on such a gap (S2).
         self.runner.withdraw_promotes();

@@ -325,7 +325,7 @@ pub fn every_kind() -> Vec<Record> {
         Record::RefenceBegun { pair: pair(), writers: Writers::default(), epoch: 2, lease_until_ms: None },
         Record::RefenceEnded { pair: pair(), outcome: FenceOutcome::Unconfirmed { why: "no answer".into() } },
         Record::OldPrimaryReturned { pair: pair(), seen: "web is Up".into(), is_image_only: false },
-        Record::PolicyLoaded { policy: Box::new(policy()) },
+        Record::PolicyLoaded { policy: policy().into() },
         Record::Witness { pair: pair(), witness: "third".into(), says: WitnessSays::Down, speaker: None },
         Record::SignOfLife { pair: pair(), what: "probe web".into(), behind_fence: false },
         Record::Paged { pair: Some(pair()), kind: PageKind::Stuck },
@@ -480,7 +480,7 @@ pub fn failover() -> Vec<(Now, Record)> {
     policy.pairs[0].sites = sites();
     let mut story = vec![
         (at(0), started()),
-        (at(0), Record::PolicyLoaded { policy: Box::new(policy) }),
+        (at(0), Record::PolicyLoaded { policy: policy.into() }),
         (at(10), Record::SourceTime { pair: pair(), image: "pool/image".into(), snapshot: 7, time_ms }),
         (at(11), Record::ClockError { pair: pair(), error_ms: Some(20) }),
         (at(1000), signal("web")),

@@ -313,7 +313,7 @@ fn restores_mirror(record: &Record) -> bool {
 /// an unknown outcome, and voids open approval requests.
 #[must_use]
 pub fn resume(policy: &Policy, mut state: State, now: Now) -> (State, Vec<Command>) {
-    let mut out = vec![Command::Journal(Record::PolicyLoaded { policy: Box::new(policy.clone()) })];
+    let mut out = vec![Command::Journal(Record::PolicyLoaded { policy: policy.clone().into() })];
     let jump_ms = state.left_off.take().map_or(0, |left_off| now.clock_jump_since(left_off));
     for id in ids(policy) {
         let Some(unapplied) = state.pairs.get_mut(id.at()).map(|pair| std::mem::take(&mut pair.clock_jump_ms)) else {

@@ -173,7 +173,7 @@ mod tests {
             policy
         };
         let (mut journal, _) = Journal::open(dir.path(), 1 << 20).unwrap();
-        let ruled = Record::PolicyLoaded { policy: Box::new(policy("webhook lb")) };
+        let ruled = Record::PolicyLoaded { policy: policy("webhook lb").into() };
         journal.append(samples::at(1), &[ruled], true).unwrap();
         journal.rotate(samples::at(2), &samples::snapshot()).unwrap();
         let state = State::restore(&policy("webhook lb"), [(samples::at(2), samples::snapshot())], samples::at(3));

@@ -16,6 +16,7 @@ use understudy_core::{Alert, AlertKind, Policy};
 
 use crate::daemon::{check, credentials, settings};
 use crate::monitor::probes::{Leases, Prepared};
+use crate::store::recording::EncodedPolicy;
 
 /// How much of a refusal an alert has. `understudy reload` and the log have all of it.
 const MAX_CAUSE_CHARS: usize = 500;
@@ -26,6 +27,8 @@ pub struct Reloaded {
     pub loaded: Arc<Loaded>,
     /// The core's policy.
     pub policy: Policy,
+    /// The same for the recording.
+    pub encoded: EncodedPolicy,
     /// Probes and clients.
     pub prepared: Prepared,
     /// The credentials that those were made with.
@@ -62,7 +65,7 @@ pub fn read(path: &Path, before: &Loaded, leases: &Leases) -> anyhow::Result<Rel
     let policy = loaded.policy();
     let versions = credentials::versions_of(&loaded.config.credential_files());
     let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, leases))?;
-    Ok(Reloaded { loaded, policy, prepared, versions })
+    Ok(Reloaded { loaded, encoded: EncodedPolicy::of(&policy), policy, prepared, versions })
 }
 
 /// The alert about settings that were refused.

@@ -3,6 +3,7 @@
 //! In: what was [`Prepared`] from the configuration. Out: events, until the settings change. A probe that is the same under new
 //! settings continues without a gap, and its readings still count. Start reading at [`Monitor::follow`].
 
+mod pair_tasks;
 mod prepared;
 mod slot;
 
@@ -19,10 +20,10 @@ use understudy_probes::{
     BootClock, Grid, Periodic, Probe, ProbeResult, Round, Witness, WitnessResult, watch as watch_grid,
 };
 
+use self::pair_tasks::{PairTasks, READINESS_APART, Starter, spawn};
 use self::prepared::PreparedPair;
 use self::slot::ProbeSlot;
 use crate::monitor::copy_age::CopyAge;
-use crate::monitor::readiness;
 use crate::resources::inbox::Inbox;
 use crate::resources::lease::{self, Lease};
 use crate::resources::pair::PairResources;
@@ -33,12 +34,6 @@ pub use self::prepared::{Clients, Leases, Prepared, ProbeRenewal};
 
 /// How long the tasks may take to end.
 const RELIEF: Duration = Duration::from_secs(3);
-/// Time between the first readiness checks of two pairs: each may read files, ask the API server and start programs.
-const READINESS_APART: Duration = Duration::from_millis(5);
-/// So many are checked together, and wake their threads once.
-const READINESS_TOGETHER: u32 = 20;
-/// From the start to the first trial of what a failover needs: a daemon that is started in an outage has better things to do.
-const FIRST_TRIAL: Duration = Duration::from_secs(60);
 /// A probe with a longer period, such as that of a certificate, is also read at the start: its grid may begin an hour later.
 const SELDOM: Duration = Duration::from_secs(60);
 /// The same for a watched service, whose state people look at right after a start.
@@ -152,7 +147,7 @@ impl Monitor {
         }
         self.pairs.truncate(pairs.len());
         self.leases.truncate(pairs.len());
-        let mut resources = Vec::new();
+        let (mut resources, mut readiness) = (Vec::new(), Vec::new());
         for (n, pair) in pairs.into_iter().enumerate() {
             let id = PairId(u32::try_from(n).unwrap_or(u32::MAX));
             let of_pair = pair.resources.clone();
@@ -169,71 +164,22 @@ impl Monitor {
                 false => self.add_lease(id, &of_pair),
             }
             of_pair.lease.set_client(standby.as_ref(), &of_pair.pair);
-            let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
-            let hold_down = now.policy.pairs[n].hold_down;
-            if of_pair.pair.nexus.is_some() {
-                self.after(
-                    first,
-                    "account",
-                    readiness::account::watch(id, of_pair.clone(), hold_down, self.of_settings()),
-                );
-            }
-            if of_pair.pair.purpose() == Purpose::Watch {
-                // Nothing has to be ready.
-                resources.push(of_pair);
-                continue;
-            }
-            let look = readiness::watch(id, of_pair.clone(), self.of_settings());
-            self.after(first, "readiness", look);
-            let reading = readiness::sites::watch(id, &now.policy.pairs[n], of_pair.clone(), self.of_settings());
-            self.after(first, "sites", reading);
-            let changed = Arc::<tokio::sync::Notify>::default();
-            let sampling =
-                readiness::sample::follow(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
-            self.after(first, "sample", sampling);
-            let health = readiness::health::watch(id, of_pair.clone(), hold_down, self.of_settings(), changed.clone());
-            self.after(first, "health", health);
-            let (report, exports) = tokio::sync::watch::channel(readiness::exports::ExportState::default());
-            // No drill vouches for a switch, and its checks are cheap.
-            let is_switch = of_pair.pair.purpose() == understudy_core::Purpose::Route;
-            self.after(
-                if is_switch { first } else { first + FIRST_TRIAL },
-                "preflight",
-                readiness::trials::renew(
-                    id,
-                    of_pair.clone(),
-                    self.of_settings(),
-                    self.preflight.subscribe(),
-                    changed,
-                    exports,
-                ),
-            );
-            let exporting =
-                readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.status.clone(), report);
-            self.after(first, "exports", exporting);
-            self.after(first, "lost artifacts", super::lost::watch(id, of_pair.clone(), self.of_settings()));
+            readiness.push(PairTasks::of(id, &now.policy.pairs[n], of_pair.clone()));
             resources.push(of_pair);
         }
+        let starter = Starter {
+            tasks: self.tasks.clone(),
+            inbox: self.inbox.clone(),
+            settings: self.settings.clone(),
+            status: self.status.clone(),
+            preflight: self.preflight.subscribe(),
+        };
+        self.beside("start of the pairs", starter.start_all(readiness));
         resources
     }
 
-    /// Begins something after a while that ends with the settings.
-    fn after(&self, pause: Duration, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
-        let work = Box::pin(work);
-        self.spawn(name, &self.settings, async move {
-            tokio::time::sleep(pause).await;
-            work.await;
-        });
-    }
-
-    /// Starts a supervised task that ends with `cancel`.
     fn spawn(&self, name: &'static str, cancel: &CancellationToken, work: impl Future<Output = ()> + Send + 'static) {
-        // Each async block around a future holds it twice, unless it is boxed.
-        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(self.inbox.supervised(name, Box::pin(work))));
-    }
-
-    fn of_settings(&self) -> Inbox {
-        self.inbox.of_monitor(self.settings.clone())
+        spawn(&self.tasks, &self.inbox, name, cancel, work);
     }
 
     /// Keeps the lease from the next command on: the new settings may want no lease.
@@ -287,7 +233,10 @@ impl Monitor {
             }
             if rules.probes[n].period > if rules.plan.purpose == Purpose::Watch { SELDOM_IF_WATCHED } else { SELDOM } {
                 let slot = slot.clone();
-                self.after(READINESS_APART * id.0, "probe", async move { slot.now.notify_one() });
+                self.beside("probe", async move {
+                    tokio::time::sleep(READINESS_APART * id.0).await;
+                    slot.now.notify_one();
+                });
             }
             watch.probes.push(slot);
         }

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
 use understudy_core::{Event, Now, Policy, Record, State};
 
 use crate::store::journal::Entry;
@@ -100,18 +101,28 @@ impl Pace {
 pub struct Recorder {
     directory: PathBuf,
     segment_bytes: u64,
-    policy: Policy,
+    policy: EncodedPolicy,
     next: u64,
     open: Option<Segment>,
     /// After a failure, the next try comes after as many readings as fill a segment.
     resting_bytes: u64,
 }
 
+/// A policy as each segment begins with it. A reload makes it beside the event loop.
+#[derive(Debug)]
+pub struct EncodedPolicy(Box<RawValue>);
+
+impl EncodedPolicy {
+    /// That of `policy`.
+    #[must_use]
+    pub fn of(policy: &Policy) -> Self {
+        Self(to_raw_value(policy).expect("a policy has text keys only and no failing serializer"))
+    }
+}
+
 struct Segment {
     name: String,
-    file: BufWriter<File>,
-    digest: Context,
-    bytes: u64,
+    file: BufWriter<Hashed>,
     /// Length of the first line.
     head_bytes: u64,
     written_ms: u64,
@@ -134,7 +145,7 @@ impl Recorder {
         Self {
             directory: directory.to_owned(),
             segment_bytes,
-            policy: policy.clone(),
+            policy: EncodedPolicy::of(policy),
             next: last + 1,
             open: None,
             resting_bytes: 0,
@@ -144,8 +155,8 @@ impl Recorder {
     /// The rules changed, and with them what the numbers of probes mean.
     ///
     /// - Returns the digest of the segment that ends by it, to be journaled.
-    pub fn change_policy(&mut self, policy: &Policy) -> Option<Record> {
-        self.policy = policy.clone();
+    pub fn change_policy(&mut self, policy: EncodedPolicy) -> Option<Record> {
+        self.policy = policy;
         self.finish()
     }
 
@@ -172,14 +183,14 @@ impl Recorder {
             Some(segment) => segment,
             None => {
                 make_room(&self.directory, self.segment_bytes)?;
-                let head = Head { v: VERSION, began: at, journal_seq, policy: &self.policy, state };
+                let head = Head { v: VERSION, began: at, journal_seq, policy: &*self.policy.0, state };
                 // The number is spent even if that fails: its file may be there.
                 self.next += 1;
                 self.open.insert(Segment::begin(&self.directory, self.next - 1, &head)?)
             }
         };
         segment.take(at, event)?;
-        Ok(segment.bytes > self.segment_bytes.max(2 * segment.head_bytes))
+        Ok(segment.bytes() > self.segment_bytes.max(2 * segment.head_bytes))
     }
 
     /// Ends the open segment, if there is one; its digest is to be journaled.
@@ -188,7 +199,8 @@ impl Recorder {
         if let Err(error) = segment.write_out() {
             return self.rest(&error);
         }
-        Some(Record::Recording { segment: segment.name, sha256: HEXLOWER.encode(segment.digest.finish().as_ref()) })
+        let digest = segment.file.get_ref().digest.clone().finish();
+        Some(Record::Recording { segment: segment.name, sha256: HEXLOWER.encode(digest.as_ref()) })
     }
 
     fn rest(&mut self, error: &io::Error) -> Option<Record> {
@@ -206,21 +218,19 @@ impl fmt::Debug for Segment {
 }
 
 impl Segment {
-    fn begin(directory: &Path, number: u64, head: &Head<&Policy, &State>) -> io::Result<Self> {
+    fn begin(directory: &Path, number: u64, head: &Head<&RawValue, &State>) -> io::Result<Self> {
         let name = format!("{PREFIX}{number:06}{SUFFIX}");
         let file = OpenOptions::new().write(true).create_new(true).mode(FILE_MODE).open(directory.join(&name))?;
         let mut segment = Self {
             name,
-            file: BufWriter::with_capacity(64 * 1024, file),
-            digest: Context::new(&SHA256),
-            bytes: 0,
+            file: BufWriter::with_capacity(64 * 1024, Hashed { file, digest: Context::new(&SHA256), bytes: 0 }),
             head_bytes: 0,
             written_ms: head.began.boot_ms,
             last: head.began,
             ticks: vec![],
         };
         segment.line(head)?;
-        segment.head_bytes = segment.bytes;
+        segment.head_bytes = segment.bytes();
         Ok(segment)
     }
 
@@ -254,12 +264,32 @@ impl Segment {
     }
 
     fn line(&mut self, content: &impl Serialize) -> io::Result<()> {
-        let mut line = serde_json::to_vec(content)?;
-        line.push(b'\n');
-        self.file.write_all(&line)?;
-        self.digest.update(&line);
-        self.bytes += line.len() as u64;
-        Ok(())
+        serde_json::to_writer(&mut self.file, content)?;
+        self.file.write_all(b"\n")
+    }
+
+    fn bytes(&self) -> u64 {
+        self.file.get_ref().bytes + self.file.buffer().len() as u64
+    }
+}
+
+/// A file, and the digest and length of what was written to it.
+struct Hashed {
+    file: File,
+    digest: Context,
+    bytes: u64,
+}
+
+impl Write for Hashed {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.file.write(bytes)?;
+        self.digest.update(&bytes[..written]);
+        self.bytes += written as u64;
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
     }
 }
 
@@ -583,7 +613,7 @@ mod tests {
         let mut recorder = Recorder::new(dir.path(), 1 << 20, &policy());
         record(&mut recorder, 1, &reading(1));
 
-        assert!(recorder.change_policy(&policy()).is_some());
+        assert!(recorder.change_policy(EncodedPolicy::of(&policy())).is_some());
         record(&mut recorder, 2, &reading(2));
 
         assert_eq!(list(dir.path()).unwrap().len(), 2);

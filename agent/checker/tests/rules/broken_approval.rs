@@ -360,7 +360,7 @@ fn a_gap_between_two_rounds_breaks_s5() {
 fn a_reload_that_shortens_a_running_hold_down_breaks_s5() {
     let mut shorter = policy();
     shorter.pairs[0].hold_down = secs(4);
-    let journal = after(&approved(), is_round(2), vec![Record::PolicyLoaded { policy: Box::new(shorter) }]);
+    let journal = after(&approved(), is_round(2), vec![Record::PolicyLoaded { policy: shorter.into() }]);
 
     breaks(&journal, S5, "round 3 does not continue a hold-down");
 }

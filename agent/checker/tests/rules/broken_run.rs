@@ -132,7 +132,7 @@ fn a_promote_during_a_failed_self_check_breaks_s3_and_one_in_observe_breaks_s2()
 
     let mut observe = policy();
     observe.pairs[0].mode = Mode::Observe;
-    let ruled = Record::PolicyLoaded { policy: Box::new(observe) };
+    let ruled = Record::PolicyLoaded { policy: observe.into() };
     breaks(&after(&approved(), is_outcome(Step::PromoteRecheck), vec![ruled]), S2, "the promote was begun in observe");
 }
 

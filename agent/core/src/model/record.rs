@@ -1,6 +1,7 @@
 //! The entries of the journal.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -43,8 +44,8 @@ pub enum Record {
     /// The policy that applies from here on. Written at every start and every reload.
     #[serde(rename = "ruled")]
     PolicyLoaded {
-        /// Without secrets and addresses.
-        policy: Box<Policy>,
+        /// Without secrets and addresses. It is shared, because a copy of thousands of pairs would hold the event loop up.
+        policy: Arc<Policy>,
     },
     /// The state so far; opens a new segment of the journal.
     Snapshot {

@@ -120,7 +120,7 @@ fn the_checker_accepts_a_reroute_only_for_a_pair_without_data() {
 
     for (_, record) in &mut world.journal {
         if let Record::PolicyLoaded { policy } = record {
-            policy.pairs[0].plan.purpose = Purpose::Failover;
+            std::sync::Arc::make_mut(policy).pairs[0].plan.purpose = Purpose::Failover;
         }
     }
     let violation = world.violation();

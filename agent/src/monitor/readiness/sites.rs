@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use understudy_actions::route::current;
 use understudy_actions::{pool_space, sites};
-use understudy_core::{Event, PairId, PairPolicy, Site};
+use understudy_core::{Event, PairId, Site};
 use understudy_probes::clock;
 
 use crate::resources::inbox::Inbox;
@@ -17,21 +17,13 @@ const EVERY: Duration = Duration::from_secs(20);
 const POOL_EVERY: Duration = Duration::from_secs(60);
 
 /// Reports what the sites of a pair show, or only its route if it has no claims and images.
-pub fn watch(
-    pair: PairId,
-    rules: &PairPolicy,
-    resources: PairResources,
-    inbox: Inbox,
-) -> impl Future<Output = ()> + use<> {
-    let reads_sites = rules.plan.reads_sites;
+pub async fn watch(pair: PairId, reads_sites: bool, hold_down: Duration, resources: PairResources, inbox: Inbox) {
     // The core follows a route that has been elsewhere for one hold-down, and needs several readings in it.
-    let every = EVERY.min(rules.hold_down / 3);
-    async move {
-        if reads_sites {
-            tokio::join!(watch_pools(pair, &resources, &inbox), watch_sites(pair, every, &resources, &inbox));
-        } else {
-            watch_route(pair, resources, inbox).await;
-        }
+    let every = EVERY.min(hold_down / 3);
+    if reads_sites {
+        tokio::join!(watch_pools(pair, &resources, &inbox), watch_sites(pair, every, &resources, &inbox));
+    } else {
+        watch_route(pair, resources, inbox).await;
     }
 }
 

@@ -27,7 +27,7 @@ fn a_period_is_a_month_or_a_year() {
 /// A start, after which the pair is healthy and has a copy of that moment.
 fn start(minute: u64) -> Vec<(Now, Record)> {
     let up = Record::Verdict { pair: pair(), from: Verdict::Suspect, to: Verdict::Up, cause: String::new() };
-    let records = [started(), Record::PolicyLoaded { policy: Box::new(policy()) }, up, copied(minute).1];
+    let records = [started(), Record::PolicyLoaded { policy: policy().into() }, up, copied(minute).1];
     records.map(|record| (at(minute * MINUTE), record)).into()
 }
 
@@ -107,7 +107,7 @@ fn a_watched_service_is_down_from_its_first_failure_to_its_recovery() {
     let (rules, minute) = (&mut policy.pairs[0], std::time::Duration::from_millis(MINUTE));
     (rules.plan.purpose, rules.hold_down, rules.probes[0].period) = (Purpose::Watch, 10 * minute, minute);
     let signal = |minute, to| (minute, Record::Signal { pair: pair(), probe: "web".into(), from: to, to });
-    let start = [(0, started()), (0, Record::PolicyLoaded { policy: Box::new(policy) }), signal(1, Reading::Up)];
+    let start = [(0, started()), (0, Record::PolicyLoaded { policy: policy.into() }), signal(1, Reading::Up)];
     let alert = Box::new(Alert::new(AlertKind::Outage, at(1430 * MINUTE).wall_ms, "down", ""));
     let alerted = (1443, Record::Alerted { pair: pair(), alert });
     let resolved =

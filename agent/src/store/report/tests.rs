@@ -215,7 +215,7 @@ fn targets_stand_beside_results_and_a_miss_is_named() {
     let with_target = |seconds| {
         let mut records = failover();
         let Record::PolicyLoaded { policy } = &mut records[1].1 else { panic!("the second record has the settings") };
-        policy.pairs[0].rto_max = Some(std::time::Duration::from_secs(seconds));
+        std::sync::Arc::make_mut(policy).pairs[0].rto_max = Some(std::time::Duration::from_secs(seconds));
         report(&entries(records), &run_id()).unwrap()
     };
 
@@ -231,7 +231,7 @@ fn targets_stand_beside_results_and_a_miss_is_named() {
 fn the_time_to_recover_includes_a_run_that_was_cancelled_within_the_outage() {
     let mut records = failover();
     let Record::PolicyLoaded { policy } = &mut records[1].1 else { panic!("the second record has the settings") };
-    policy.pairs[0].rto_max = Some(std::time::Duration::from_secs(60));
+    std::sync::Arc::make_mut(policy).pairs[0].rto_max = Some(std::time::Duration::from_secs(60));
     let asked = records.iter().position(|(_, record)| matches!(record, Record::Requested { .. })).unwrap();
     let cancelled = Run { id: "nexus-0".into(), started: at(12_000), ..run() };
     let ended =

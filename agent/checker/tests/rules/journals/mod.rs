@@ -197,7 +197,7 @@ pub fn with_run(journal: &[(Now, Record)], change: impl Fn(&mut Run)) -> Journal
 pub fn under(journal: &[(Now, Record)], change: impl Fn(&mut Policy)) -> Journal {
     changed(journal, |record| {
         if let Record::PolicyLoaded { policy } = record {
-            change(policy)
+            change(std::sync::Arc::make_mut(policy))
         }
     })
 }

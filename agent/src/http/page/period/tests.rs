@@ -39,7 +39,7 @@ impl Year {
         let (every, drill_every) = (Duration::from_secs(1800), Some(Duration::from_secs(7 * 86_400)));
         rules.plan.clone = Some(ClonePolicy { every, prepare: true, drill_every, drills: DrillPolicy::default() });
         self.add(minute, 0, samples::started());
-        self.add(minute, 0, Record::PolicyLoaded { policy: Box::new(policy) });
+        self.add(minute, 0, Record::PolicyLoaded { policy: policy.into() });
         self.add(minute, 5000, verdict(Verdict::Suspect, Verdict::Up));
     }
 
