@@ -10,14 +10,14 @@
 # kwok (Go module) | nexus (Maven) | k8s, helm, deny, nextest (conda-forge if micromamba is there, otherwise from source) |
 # traefik (conda-forge, by micromamba).
 # providers: the webhook server of external-dns (Go module), and moto with aws (PyPI).
-# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, UNDERSTUDY_CEPH=16 of Ceph, UNDERSTUDY_LINUX=6.12 of the guest's kernel. Each is installed beside the first.
+# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, UNDERSTUDY_CEPH=16 or 20 of Ceph, UNDERSTUDY_LINUX=6.12 of the guest's kernel. Each is installed beside the first.
 # Ceph, and everything that is no Debian package, goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
 set -euo pipefail
 
 K8S=${UNDERSTUDY_K8S:-v1.34.3} KWOK=v0.8.0
 # Alauda ships 18.2, which is that of Debian 13.
 CEPH=${UNDERSTUDY_CEPH:-18}
-declare -A DEBIAN_WITH_CEPH=([16]=bookworm [18]=trixie)
+declare -A DEBIAN_WITH_CEPH=([16]=bookworm [18]=trixie [20]=forky)
 LINUX=${UNDERSTUDY_LINUX:-6.1}
 declare -A DEBIAN_WITH_LINUX=([6.1]=bookworm [6.12]=trixie)
 KUBE_ROUTER=v2.1.0 OPERATOR_SDK=v1.42.0
@@ -148,7 +148,7 @@ get() {
     ceph)
       if p=$(not_found "${programs[@]}"); then install "$part" "$p" "${packages[@]}" || return 1; fi
       cmp -s "$here/installers/ceph-parts.sh" "$ceph_dir/made-by.sh" ||
-        timeout 900 "$here/installers/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16 or 18}" >&2 ;;
+        timeout 900 "$here/installers/ceph-parts.sh" "$ceph_dir" "${DEBIAN_WITH_CEPH[$CEPH]:?UNDERSTUDY_CEPH is 16, 18 or 20}" >&2 ;;
     kernel)
       if p=$(not_found "${kernel_programs[@]}"); then install "$part" "$p" "${kernel_packages[@]}" || return 1; fi
       timeout 900 "$here/installers/guest-parts.sh" "$kernel_dir" "${DEBIAN_WITH_LINUX[$LINUX]:?UNDERSTUDY_LINUX is 6.1 or 6.12}" >&2 ;;

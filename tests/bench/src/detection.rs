@@ -11,9 +11,8 @@ use super::serve::Servers;
 
 /// Each target is a separate process. Their probes are spread over the second.
 const TARGETS: usize = 12;
-/// Three probes, a second apart, the first at most a second after the kill.
-const THEORY_S: f64 = 3.0;
-const ALLOWED_S: f64 = 0.05;
+/// Three probes, a second apart, the first at most a second after the kill. A fourth one would end later than this.
+const PERIODS: f64 = 3.5;
 
 /// The slowest of a dozen.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
@@ -45,10 +44,10 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
         matches!(entry.record, Record::Signal { to: Reading::Down(understudy_core::Reason::Refused), .. })
     });
     let note = format!(
-        "n = {TARGETS}, {} refused; fastest {:.2} s; period 1 s, fall 3: at most {THEORY_S} s in theory",
+        "n = {TARGETS}, {} refused; fastest {:.2} s; period 1 s, fall 3: at most 3 periods in theory",
         refused.count(),
         took[0]
     );
     let slowest = took[took.len() - 1];
-    Ok(vec![Row::at_most("kill -9 of a target to Down, slowest", slowest, THEORY_S + ALLOWED_S, "s", note)])
+    Ok(vec![Row::at_most("kill -9 of a target to Down, slowest", slowest, PERIODS, "periods", note)])
 }

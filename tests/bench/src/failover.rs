@@ -1,7 +1,7 @@
 //! The daemon's own time from approval to report, with fakes that answer at once.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use understudy_agent::journal::Entry;
@@ -17,36 +17,37 @@ use super::Row;
 use super::daemon::resident_mib;
 
 const RUNS: usize = 3;
-const LIMIT_S: f64 = 0.3;
+const STATUS_CALLS: u32 = 10;
+/// Most of a failover between fakes is starting programs and flushing the journal.
+const LIMIT: f64 = 50.0;
 /// It only guards against getting worse.
 const RESIDENT_MIB: f64 = 55.0;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The slowest of three runs, nothing subtracted.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
-    let mut slowest: Option<(f64, String)> = None;
-    let mut largest: f64 = 0.0;
+    let mut runs = Vec::new();
     for _ in 0..RUNS {
-        let directory = tempfile::tempdir()?;
-        let Measured { took, steps, resident } = one(directory.path()).await?;
-        largest = largest.max(resident);
-        if slowest.as_ref().is_none_or(|(longest, _)| took > *longest) {
-            slowest = Some((took, steps));
-        }
+        runs.push(one(tempfile::tempdir()?.path()).await?);
     }
-    let (took, steps) = slowest.context("no run")?;
+    let largest = runs.iter().map(|run| run.resident).fold(0.0, f64::max);
+    let Measured { took, status, steps, .. } = runs.into_iter().max_by_key(|run| run.took).context("no run")?;
     let note = format!("slowest of {RUNS}; wall time by the journal; of it: {steps}");
-    let whole =
-        format!("VmRSS once A was seen well, largest of {RUNS}: Kubernetes, Ceph, Nexus and plain probes, `confirm`");
+    let whole = format!(
+        "VmRSS once the active site was Up, largest of {RUNS}: Kubernetes, Ceph, Nexus and plain probes, `confirm`"
+    );
     Ok(vec![
-        Row::at_most("approval to report, stand-ins answer at once", took, LIMIT_S, "s", note),
+        Row::against("approval to report, fakes answer at once", took, (status, "× `understudy status`"), LIMIT)
+            .with_note(&note),
         Row::at_most("resident memory, 1 pair with all that a failover needs", largest, RESIDENT_MIB, "MiB", whole),
     ])
 }
 
 struct Measured {
-    /// From the approval to the end of the run, in seconds.
-    took: f64,
+    /// From the approval to the end of the run.
+    took: Duration,
+    /// The mean time of the command `status`.
+    status: Duration,
     steps: String,
     /// Resident memory of the daemon before the outage, in MiB.
     resident: f64,
@@ -55,6 +56,11 @@ struct Measured {
 async fn one(directory: &Path) -> anyhow::Result<Measured> {
     let mut rehearsal = Rehearsal::begin(directory, &at_once(), Console::new(true)).await?;
     let resident = resident_mib(rehearsal.daemon_pid().context("the daemon has ended")?)?;
+    let began = Instant::now();
+    for _ in 0..STATUS_CALLS {
+        rehearsal.run_cli(&["status"]).await?;
+    }
+    let status = began.elapsed() / STATUS_CALLS;
     rehearsal.kill_a().await;
     let request = rehearsal.approval_request(RequestKind::Failover, TIMEOUT).await?;
     rehearsal
@@ -67,8 +73,8 @@ async fn one(directory: &Path) -> anyhow::Result<Measured> {
     };
     let answered = at(|record| matches!(record, Record::Answered { .. }))?;
     let ended = at(|record| matches!(record, Record::RunEnded { .. }))?;
-    let took = Duration::from_millis(ended - answered).as_secs_f64();
-    Ok(Measured { took, steps: steps(&rehearsal.table()), resident })
+    let took = Duration::from_millis(ended - answered);
+    Ok(Measured { took, status, steps: steps(&rehearsal.table()), resident })
 }
 
 /// Fakes that answer without delay.

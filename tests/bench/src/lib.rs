@@ -1,4 +1,5 @@
-//! Benchmarks of speed, latency and size, each with a limit that it must meet.
+//! Benchmarks of speed, latency and size, each with a limit that it must meet. A limit is a ratio, a count or a size, and never a
+//! time, so that it holds on a slow machine too.
 //!
 //! Out: [`Row`]s. A baseline is measured in the same run as the figure that is compared with it. The program `bench`
 //! prints the rows; tests/bench/README.md records one run. Start at [`Row`].
@@ -19,6 +20,7 @@ pub mod serve;
 pub mod years;
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -42,6 +44,18 @@ impl Row {
     #[must_use]
     pub fn at_most(what: &'static str, figure: f64, bar: f64, unit: &'static str, note: String) -> Self {
         Self { what, figure: Some(figure), bar, unit, note }
+    }
+
+    /// A time that may be at most `bar` times a baseline of the same run. The unit names that baseline.
+    #[must_use]
+    pub fn against(what: &'static str, took: Duration, (baseline, unit): (Duration, &'static str), bar: f64) -> Self {
+        Self::at_most(what, took.div_duration_f64(baseline), bar, unit, format!("{took:.1?} against {baseline:.1?}"))
+    }
+
+    /// The same row, with more about its method.
+    #[must_use]
+    pub fn with_note(self, more: &str) -> Self {
+        Self { note: format!("{}; {more}", self.note), ..self }
     }
 
     /// A measurement that failed.

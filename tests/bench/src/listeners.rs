@@ -40,13 +40,15 @@ const ASKS_AGAIN: Duration = Duration::from_millis(500);
 /// Time for the work that follows a reload.
 const AFTERWARDS: Duration = Duration::from_secs(3);
 
-const APPROVAL_LIMIT_MS: f64 = 200.0;
-const PAUSE_LIMIT_MS: f64 = 250.0;
+/// The slowest approval under load, against the mean one without. One that waited behind each client would take longer.
+const APPROVAL_LIMIT: f64 = 80.0;
+/// The share of a reload for which the event loop may stand still. The rest must happen beside it.
+const PAUSE_LIMIT: f64 = 0.07;
+const RELOADED_PAIRS: usize = 2000;
 
 /// The other clients of the listener.
 #[derive(Debug, Clone, Copy)]
 enum Load {
-    Nobody,
     /// Connected, and asks nothing.
     Idle,
     /// Asks for the status twice a second, as `status --watch` does.
@@ -57,32 +59,29 @@ enum Load {
 pub async fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     for (what, crowd) in [
-        ("a yes beside no other client, slowest", Load::Nobody),
-        ("a yes beside 300 idle clients, slowest", Load::Idle),
-        ("a yes beside 200 busy clients, slowest", Load::Busy),
+        ("an approval beside 300 idle clients, slowest", Load::Idle),
+        ("an approval beside 200 busy clients, slowest", Load::Busy),
     ] {
         rows.push(beside(what, crowd).await.unwrap_or_else(|error| Row::failed(what, &error)));
     }
-    for (what, pairs) in
-        [("reload with 200 pairs, longest pause", 200), ("reload with 2,000 pairs, longest pause", 2000)]
-    {
-        rows.push(reload(what, pairs).await.unwrap_or_else(|error| Row::failed(what, &error)));
-    }
+    let what = "reload with 2,000 pairs, longest pause";
+    rows.push(reload(what, RELOADED_PAIRS).await.unwrap_or_else(|error| Row::failed(what, &error)));
     rows
 }
 
 async fn beside(what: &'static str, crowd: Load) -> anyhow::Result<Row> {
     let daemon = Daemon::start(1).await?;
-    let (mut slowest_approval, mut reported) = (0.0_f64, Vec::new());
+    let alone = (waits(&daemon.remote()?, APPROVAL).await?.mean, "× the mean without load");
+    let (mut slowest, mut reported) = (Duration::ZERO, Vec::new());
     for (name, endpoint) in [("TLS", daemon.remote()?), ("socket", daemon.local())] {
         let _crowd = gather(&endpoint, crowd).await;
-        let yes = slowest(&endpoint, APPROVAL).await?;
-        let live = slowest(&endpoint, LIVE).await?;
-        slowest_approval = slowest_approval.max(yes);
-        reported.push(format!("{name}: yes {yes:.0} ms, `/live` {live:.0} ms"));
+        let approval = waits(&endpoint, APPROVAL).await?.slowest;
+        let live = waits(&endpoint, LIVE).await?.slowest;
+        slowest = slowest.max(approval);
+        reported.push(format!("{name}: approval {approval:.0?}, `/live` {live:.0?}"));
     }
     let note = format!("of {ANSWERS} each; {}", reported.join("; "));
-    Ok(Row::at_most(what, slowest_approval, APPROVAL_LIMIT_MS, "ms", note))
+    Ok(Row::against(what, slowest, alone, APPROVAL_LIMIT).with_note(&note))
 }
 
 /// In `observe` there is no request, so the approval is refused. The refusal is decided, journaled and flushed like an
@@ -91,13 +90,18 @@ const APPROVAL: &str = r#"{"pair":"pair-0","order":{"order":"approve","request":
 /// No body.
 const LIVE: &str = "";
 
-/// The slowest of several answers, in milliseconds. Uses its own thread, so that the load does not delay the client.
-async fn slowest(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<f64> {
+struct Waits {
+    mean: Duration,
+    slowest: Duration,
+}
+
+/// The times of several answers. Uses its own thread, so that the load does not delay the client.
+async fn waits(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<Waits> {
     let endpoint = endpoint.clone();
     let asking = spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
-            let (began, mut slowest) = (Instant::now(), Duration::ZERO);
+            let (began, mut slowest, mut count) = (Instant::now(), Duration::ZERO, 0);
             for _ in 0..ANSWERS {
                 let asked = Instant::now();
                 let answer = match body {
@@ -107,12 +111,12 @@ async fn slowest(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<f64>
                 let answer = answer.context("no answer")??;
                 let expected = if body == LIVE { "HTTP/1.1 204" } else { "HTTP/1.1 409" };
                 ensure!(answer.starts_with(expected), "{answer:.200}");
-                slowest = slowest.max(asked.elapsed());
+                (slowest, count) = (slowest.max(asked.elapsed()), count + 1);
                 if began.elapsed() > ASKED_FOR {
                     break;
                 }
             }
-            Ok(slowest.as_secs_f64() * 1e3)
+            Ok(Waits { mean: began.elapsed() / count, slowest })
         })
     });
     asking.await?
@@ -122,7 +126,6 @@ async fn slowest(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<f64>
 async fn gather(endpoint: &Endpoint, crowd: Load) -> JoinSet<()> {
     let mut clients = JoinSet::new();
     let size = match crowd {
-        Load::Nobody => 0,
         Load::Idle => IDLE,
         Load::Busy => BUSY,
     };
@@ -169,11 +172,8 @@ async fn reload(what: &'static str, pairs: usize) -> anyhow::Result<Row> {
     ensure!(done.send(()).is_ok(), "/live was not answered to the end");
     let (longest, hung) = pauses.await??;
     let lost = lost() - lost_before;
-    let note = format!(
-        "slowest answer of `/live`, asked again and again; {hung} said 503; {lost} readings were lost; new settings in force after {:.1} s",
-        took.as_secs_f64()
-    );
-    Ok(Row::at_most(what, longest.as_secs_f64() * 1e3, PAUSE_LIMIT_MS, "ms", note))
+    let note = format!("slowest answer of `/live`, asked again and again; {hung} said 503; {lost} readings were lost");
+    Ok(Row::against(what, longest, (took, "× the whole reload"), PAUSE_LIMIT).with_note(&note))
 }
 
 /// The real daemon with an API on TLS, in a process of its own; killed when dropped.

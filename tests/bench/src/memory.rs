@@ -1,8 +1,9 @@
 //! Resident memory of the real daemon, idle, and how long a large one takes to start.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use understudy_agent::journal::Entry;
+use understudy_config::Config;
 use understudy_core::{Record, Verdict};
 
 use super::Row;
@@ -19,7 +20,7 @@ const START: Duration = Duration::from_secs(120);
 const MANY: usize = 1000;
 
 /// Covers reading, checking, applying and journaling the settings.
-const START_LIMIT_S: f64 = 5.0;
+const START_LIMIT: f64 = 3.0;
 
 /// With one pair, and with a thousand.
 pub async fn rows() -> Vec<Row> {
@@ -56,9 +57,14 @@ async fn idle(what: &'static str, pairs: usize, bar: f64) -> anyhow::Result<Vec<
     let mut rows = vec![Row::at_most(what, daemon.resident_mib()?, bar, "MiB", note)];
     if pairs == MANY {
         let [started, all_up] = [reported.first(), reported.last()].map(|entry| entry.map_or(0, since_start));
-        let seconds = |ms| Duration::from_millis(ms).as_secs_f64();
-        let note = format!("the last pair was Up after {:.1} s; in theory two probes 5 s apart", seconds(all_up));
-        rows.push(Row::at_most("start with 1,000 pairs, to its record", seconds(started), START_LIMIT_S, "s", note));
+        let [started, all_up] = [started, all_up].map(Duration::from_millis);
+        let began = Instant::now();
+        Config::from_text("understudy.yaml", &settings.text(), [])?;
+        let reading = (began.elapsed(), "× reading the settings");
+        let note = format!("the last pair was Up after {all_up:.1?}; in theory two probes 5 s apart");
+        rows.push(
+            Row::against("start with 1,000 pairs, to its record", started, reading, START_LIMIT).with_note(&note),
+        );
     }
     Ok(rows)
 }

@@ -21,8 +21,8 @@ const SETTLE: Duration = Duration::from_secs(15);
 /// The time between two requests, so that they hit every phase of the viewers' polling.
 const APART: Duration = Duration::from_millis(37);
 
-const PAGE_LIMIT_MS: f64 = 50.0;
-const PAUSE_LIMIT_MS: f64 = 50.0;
+/// Against the overview without viewers, which is the longest work that a viewer can cause.
+const LIMIT: f64 = 6.0;
 
 /// The latency of both pages and the event loop's pause, with and without viewers.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
@@ -33,18 +33,16 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let _viewers = open(&endpoint);
     sleep(SETTLE).await;
     let beside = Waits::of(&endpoint).await?;
-    let row = |what, [median, most, slowest]: [f64; 3], [_, most_alone, _]: [f64; 3], bar| {
-        let note = format!(
-            "p95 of {ANSWERS} over TLS; median {median:.0} ms, slowest {slowest:.0} ms; without viewers p95 {most_alone:.0} ms"
-        );
-        Row::at_most(what, most, bar, "ms", note)
+    let time = |ms: f64| Duration::from_secs_f64(ms / 1e3);
+    let row = |what, ms| Row::against(what, time(ms), (time(alone.overview[1]), "× the overview alone"), LIMIT);
+    let page = |what, [median, most, slowest]: [f64; 3]| {
+        row(what, most).with_note(&format!("p95 of {ANSWERS} over TLS; median {median:.0} ms, slowest {slowest:.0} ms"))
     };
-    let pause = beside.live[2];
     let note = format!("slowest of {} answers of `/live`; without viewers {:.0} ms", 10 * ANSWERS, alone.live[2]);
     Ok(vec![
-        row("overview of 1,000 pairs beside 100 viewers", beside.overview, alone.overview, PAGE_LIMIT_MS),
-        row("page of one of 1,000 pairs beside 100 viewers", beside.pair, alone.pair, PAGE_LIMIT_MS),
-        Row::at_most("event loop's longest pause beside 100 viewers", pause, PAUSE_LIMIT_MS, "ms", note),
+        page("overview of 1,000 pairs beside 100 viewers", beside.overview),
+        page("page of one of 1,000 pairs beside 100 viewers", beside.pair),
+        row("event loop's longest pause beside 100 viewers", beside.live[2]).with_note(&note),
     ])
 }
 

@@ -5,9 +5,11 @@
 
 use std::path::Path;
 use std::process::Stdio;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
+use understudy_agent::journal::read_some;
 use understudy_core::{Now, Record};
 use understudy_model::core_world::{World, policy};
 
@@ -20,7 +22,8 @@ const START_MS: i64 = 1_735_689_600_000;
 const MINUTE_MS: u32 = 60_000;
 /// Until an hour before the end of the year.
 const MINUTES: u32 = 365 * 24 * 60 - 60;
-const CPU_LIMIT_S: f64 = 10.0;
+/// The report reads each record once.
+const CPU_LIMIT: f64 = 2.0;
 /// Enough for the days of a year, the three files, and one record at a time.
 const PEAK_LIMIT_MIB: f64 = 10.0;
 
@@ -42,7 +45,10 @@ pub fn rows() -> anyhow::Result<Vec<Row>> {
     let mut process = command.spawn()?;
     let peak = peak_mib(&mut process)?;
     ensure!(process.wait()?.success(), "`understudy report --period` failed");
-    let cpu_s = cpu_s_of_children()? - before;
+    let cpu = Duration::from_secs_f64(cpu_s_of_children()? - before);
+    let began = Instant::now();
+    read_some(&state, |_| false)?;
+    let reading = began.elapsed();
 
     let report: Value =
         serde_json::from_slice(&std::fs::read(directory.path().join(format!("understudy-{YEAR}.json")))?)?;
@@ -53,7 +59,7 @@ pub fn rows() -> anyhow::Result<Vec<Row>> {
     let note =
         format!("{} records, {} MB: a mirror snapshot every minute", report["journal"][1]["seq"], bytes / 1_000_000);
     Ok(vec![
-        Row::at_most("report of a year, CPU", cpu_s, CPU_LIMIT_S, "s", note),
+        Row::against("report of a year, CPU", cpu, (reading, "× reading the journal"), CPU_LIMIT).with_note(&note),
         Row::at_most(
             "report of a year, peak memory",
             peak,

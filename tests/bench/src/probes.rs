@@ -30,7 +30,7 @@ const ROUNDS: usize = 4;
 const TURNS: usize = 11;
 /// Only a guard against getting worse.
 const CPU_LIMIT: f64 = 1.7;
-const LATE_LIMIT_MS: f64 = 5.0;
+const LATE_LIMIT: f64 = 2.0;
 
 /// The totals of all turns of one side.
 #[derive(Default)]
@@ -62,7 +62,7 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let [p50, p99, worst] = ours.late();
     let [bare_p50, bare_p99, bare_worst] = bare.late();
     let late = format!(
-        "p50 {p50:.2} ms, worst {worst:.1} ms; the bare loop: p50 {bare_p50:.2} ms, p99 {bare_p99:.2} ms, worst {bare_worst:.1} ms"
+        "p50 {p50:.2} ms, p99 {p99:.2} ms, worst {worst:.1} ms; the bare loop: p50 {bare_p50:.2} ms, p99 {bare_p99:.2} ms, worst {bare_worst:.1} ms"
     );
     // A probe that timed out costs less than an answered one, which would distort the ratio.
     let without_answer = f64::from(u32::try_from(ours.without_answer + bare.without_answer).unwrap_or(u32::MAX));
@@ -70,7 +70,7 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     Ok(vec![
         Row::at_most("1,000 HTTP targets each second, probes without an answer", without_answer, 0.0, "probes", lost),
         Row::at_most("1,000 HTTP targets each second, CPU", median, CPU_LIMIT, "× bare loop", cpu),
-        Row::at_most("1,000 HTTP targets each second, lateness p99", p99, LATE_LIMIT_MS, "ms", late),
+        Row::at_most("1,000 HTTP targets each second, lateness p99", p99 / bare_p99, LATE_LIMIT, "× bare loop", late),
     ])
 }
 

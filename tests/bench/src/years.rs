@@ -18,9 +18,10 @@ const MINUTES: u64 = 1826 * 24 * 60;
 const SEGMENT_BYTES: u64 = 16 << 20;
 /// The chart's volume has 1 GiB. The rest is for recordings and exports.
 const LIMIT_MIB: f64 = 700.0;
-const START_LIMIT_S: f64 = 5.0;
-/// A request to the API may take this long.
-const SEARCH_LIMIT_S: f64 = 20.0;
+/// A start reads only the last two segments.
+const START_LIMIT: f64 = 2.0;
+/// A search checks the digest of each packed segment too, and unpacks none.
+const SEARCH_LIMIT: f64 = 2.0;
 
 /// At a replica that follows, whose records are the larger ones.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
@@ -29,32 +30,42 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     write(&state, MINUTES, SEGMENT_BYTES)?;
     let mib = f64::from(u32::try_from(bytes_of(&state, "")? >> 20)?);
 
-    let site = Servers::start("127.0.0.1", 2).await?;
-    let probes = ["service", "control_plane"].map(|domain| Target::by_default(site.addresses[0], domain));
-    let settings = Settings { state: state.clone(), neutral: site.addresses[1], pairs: vec![probes.into()] };
-    let began = Instant::now();
-    let mut daemon = Daemon::start(directory.path(), &settings)?;
-    daemon.until_answering(Duration::from_secs(120)).await?;
-    let start_s = began.elapsed().as_secs_f64();
-
     let began = Instant::now();
     report::read(&state, None)?;
-    let search_s = began.elapsed().as_secs_f64();
-
+    let search = began.elapsed();
     let began = Instant::now();
-    anyhow::ensure!(earlier::check(state)?.0.is_known().await, "the journal is not sound");
-    let note = format!("until its socket answers; checking all earlier segments takes {:.1?}", began.elapsed());
+    anyhow::ensure!(earlier::check(state.clone())?.0.is_known().await, "the journal is not sound");
+    let check = began.elapsed();
+
+    let recent = tempfile::tempdir()?;
+    copy_unpacked(&state, &recent.path().join("state"))?;
+    let (start_on_recent, start) = (start_in(recent.path()).await?, start_in(directory.path()).await?);
     Ok(vec![
         Row::at_most("journal of five years", mib, LIMIT_MIB, "MiB", format!("{MINUTES} points, at a follower")),
-        Row::at_most("start on that journal", start_s, START_LIMIT_S, "s", note),
-        Row::at_most(
-            "search for a run in that journal",
-            search_s,
-            SEARCH_LIMIT_S,
-            "s",
-            "as the step `report` does".into(),
-        ),
+        Row::against("start on that journal", start, (start_on_recent, "× a start on its last days"), START_LIMIT),
+        Row::against("search for a run in that journal", search, (check, "× checking its digests"), SEARCH_LIMIT),
     ])
+}
+
+/// The time until the socket of a daemon answers.
+async fn start_in(directory: &Path) -> anyhow::Result<Duration> {
+    let site = Servers::start("127.0.0.1", 2).await?;
+    let probes = ["service", "control_plane"].map(|domain| Target::by_default(site.addresses[0], domain));
+    let settings = Settings { state: directory.join("state"), neutral: site.addresses[1], pairs: vec![probes.into()] };
+    let began = Instant::now();
+    let mut daemon = Daemon::start(directory, &settings)?;
+    daemon.until_answering(Duration::from_secs(120)).await?;
+    Ok(began.elapsed())
+}
+
+fn copy_unpacked(from: &Path, to: &Path) -> anyhow::Result<()> {
+    std::fs::create_dir(to)?;
+    for file in std::fs::read_dir(from)?.flatten() {
+        if file.path().extension().is_some_and(|end| end == "jsonl") {
+            std::fs::copy(file.path(), to.join(file.file_name()))?;
+        }
+    }
+    Ok(())
 }
 
 /// Writes and packs the journal as the daemon does.

@@ -23,6 +23,8 @@ def takeovers:
   row("`verify`, without the publishing"; cell(.steps.verify - .published)),
   row("`route-0` and `route-check`"; cell(.steps["route-0"] + .steps["route-check"])),
   row("**from the approval to the first upload**"; cell(.first)),
+  row("**from the outage to the first upload**"; cell(.approved + .first)),
+  row("age of the oldest lost upload"; cell(.loss.oldest)),
   row("uploads older than the recovery point / of these not intact at B"; "\(total(.loss.old)) / \(total(.loss.beyond))");
 
 def fences:

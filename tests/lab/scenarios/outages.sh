@@ -44,6 +44,8 @@ outage_round() { # KIND TURN
   : >"$facts"
   reset_sites
   start_new_daemon "$1"
+  # The loss depends on the age of the newest recovery point, so the rounds are spread over its period.
+  [[ $1 == @(lagging|unsynced) ]] || pause=1 wait_until 120 silent seen "now - .point / 1000 | . % 60 | floor | . - $((($2 * 20 - 10) % 60)) | . >= 0 and . < 5"
   case $1 in
     killed) outage_ms=$(now_ms); send_signal KILL a ;;
     frozen) outage_ms=$(now_ms); send_signal STOP a ;;
@@ -177,6 +179,7 @@ timed_takeover() {
   soon 120 "users upload to b" uploads_to b "$yes"
   stop_part users/crowd
   fact first "$(awk -v yes="$yes" -v b="${address[b]}" '$2 > yes && $3 == b { print $2 - yes; exit }' "$numbers")"
+  fact approved "$((yes - outage_ms))"
   fact routed "$(($(times_of '.record == "outcome" and .step == "route-check"' | tail -n 1) - yes))"
   fact published "$(records '.record == "noted" and .key == "published-after-ms"' | jq -s 'map(.value | tonumber) | add // 0')"
   fact steps "$(durations)"
