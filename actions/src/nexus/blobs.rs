@@ -58,6 +58,9 @@ const STORES: &str = r#"find "$1" -path "$1/lost+found" -prune -o -type d -name 
 /// All inodes of the volume, and the free ones.
 const INODES: &str = r#"stat -f -c '%c %d' "$1""#;
 
+/// How the directories begin that are not by date.
+const VOLUME: &str = "/content/vol-";
+
 /// Directories by date hold the uploads of one minute each. Their names must fit into a URL.
 const MINUTES_AT_ONCE: usize = 60;
 
@@ -167,7 +170,7 @@ impl<'a> BlobStore<'a> {
         }
         self.searched.until = some.iter().fold(&self.searched.until, Ord::max).clone();
         self.done += some.len();
-        if !self.directories.get(self.done).is_some_and(|next| next.starts_with(arguments[0])) {
+        if self.directories.get(self.done).is_some_and(|next| beginning(next) != arguments[0]) {
             self.at_once = DIRECTORIES_AT_ONCE;
         }
         Ok(Some(found))
@@ -190,15 +193,20 @@ impl<'a> BlobStore<'a> {
     }
 }
 
-/// The first of `directories` that one call reads, and the arguments of [`PROPERTIES`] for them. They are all of one blob store, because
-/// another one may be far larger.
+/// The first of `directories` that one call reads, and the arguments of [`PROPERTIES`] for them. They are all of one blob store and
+/// layout, because those of another may be far larger.
 fn next_call(directories: &[String], at_once: usize) -> Option<(&[String], Vec<&str>)> {
-    let first = directories.first()?;
-    let shared = first.find("/content/").map_or("", |at| &first[..at + "/content/".len()]);
-    let most = if first.contains("/chap-") { at_once } else { MINUTES_AT_ONCE };
-    let rests = directories.iter().take(most).map_while(|name| name.strip_prefix(shared));
-    let arguments = Vec::from_iter([shared].into_iter().chain(rests));
+    let shared = beginning(directories.first()?);
+    let most = if shared.ends_with(VOLUME) { at_once } else { MINUTES_AT_ONCE };
+    let alike = directories.iter().take(most).take_while(|name| beginning(name) == shared);
+    let arguments = Vec::from_iter([shared].into_iter().chain(alike.map(|name| &name[shared.len()..])));
     Some((&directories[..arguments.len() - 1], arguments))
+}
+
+/// What a directory shares with the others of its blob store and layout.
+fn beginning(directory: &str) -> &str {
+    let until = |part: &str| directory.find(part).map(|at| &directory[..at + part.len()]);
+    until(VOLUME).or(until("/content/")).unwrap_or_default()
 }
 
 /// Whether `directory` belongs to the canaries' own blob store.
@@ -319,11 +327,12 @@ mod tests {
 
     #[test]
     fn a_call_reads_directories_of_one_blob_store_and_names_their_beginning_once() {
-        let all =
-            ["a/content/vol-01/chap-01", "a/content/vol-01/chap-02", "b/content/vol-01/chap-01"].map(String::from);
+        let all = ["a/content/2026/12", "a/content/vol-01", "a/content/vol-01/chap-02", "b/content/vol-01/chap-01"];
+        let all = all.map(String::from);
 
-        assert_eq!(next_call(&all, 20), Some((&all[..2], vec!["a/content/", "vol-01/chap-01", "vol-01/chap-02"])));
-        assert_eq!(next_call(&all, 1).unwrap().0, &all[..1]);
+        assert_eq!(next_call(&all, 20), Some((&all[..1], vec!["a/content/", "2026/12"])));
+        assert_eq!(next_call(&all[1..], 20), Some((&all[1..3], vec!["a/content/vol-", "01", "01/chap-02"])));
+        assert_eq!(next_call(&all[1..], 1).unwrap().0, &all[1..2]);
         assert_eq!(next_call(&[], 20), None);
         assert_eq!(run(PROPERTIES, Path::new("/data"), &["5", "/removed/", "since"]), END);
     }

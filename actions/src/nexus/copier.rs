@@ -116,6 +116,11 @@ impl<'a> Copier<'a> {
         self.pace.timed(Lookup::Path, self.to.api.known(path)).await
     }
 
+    /// Lets the pace follow the target during work on the file at `path` that measures nothing itself.
+    pub(super) async fn measure_pace(&self, path: &str) {
+        drop(self.at_target(path).await);
+    }
+
     /// Copies one file, unless the target has anything but `replaced` at its path by then.
     pub(super) async fn copy(
         &self,
@@ -133,6 +138,8 @@ impl<'a> Copier<'a> {
     /// Copies a file that [is cheap to try](is_cheap_to_try) and that neither Nexus was asked about. `None` if nothing was written.
     pub(super) async fn try_copy(&self, asset: &Asset, upload: Upload) -> Result<Option<Outcome>, StepError> {
         match self.prepare(asset, upload, None).await? {
+            // The checksum of `asset` is that of a blob, which may hold an earlier content.
+            Ok((copy, _)) if copy.stored_sha1.as_ref().is_some_and(|stored| *stored != copy.content.sha1) => Ok(None),
             Ok(ready) => self.store(&asset.name(), ready, false).await.map(Some),
             Err(_) => Ok(None),
         }

@@ -173,6 +173,7 @@ async fn copy_all(
     let versions = &versions;
     let merge = |path: String| async move {
         let is_copied = |version: &str| versions.contains(&versions.hasher().hash_one((&path, version)));
+        copier.measure_pace(&path).await;
         let is_merged = maven_metadata::merge(&from.api, &to.api, &path, is_copied, &*ctx.gate).await?;
         Ok::<_, StepError>((path, is_merged))
     };

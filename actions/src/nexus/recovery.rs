@@ -389,6 +389,7 @@ impl Recovery<'_> {
                 if !is_metadata || maven_metadata::lists_versions(&path) != is_list {
                     return Ok(None);
                 }
+                self.copier.measure_pace(&path).await;
                 Ok::<_, StepError>(Some((maven_metadata::recover(&from.api, &to.api, &path, &*ctx.gate).await?, path)))
             };
             let count = |recovered: Option<(Recovered, String)>| {

@@ -75,10 +75,10 @@ insert_assets() { # COUNT
 
 # Hundredths of a second of processor time.
 nexus_ticks() { kubectl_at a -n "$namespace" exec "$(pod_name a)" -c nxrm-app -- cat /proc/1/stat | awk '{ print $14 + $15 }'; }
-# Of one core, over two minutes with an upload every five seconds.
+# Of one core, over a minute with an upload every five seconds.
 nexus_percent() {
   local before since; before=$(nexus_ticks) since=$SECONDS
-  for _ in {1..24}; do upload_jar >/dev/null; sleep 5; done
+  for _ in {1..12}; do upload_jar >/dev/null; sleep 5; done
   jq -n "($(nexus_ticks) - $before) / $((SECONDS - since)) * 100 | round / 100"
 }
 
@@ -89,7 +89,7 @@ idle_cost() {
     kubectl_at a -n "$namespace" exec "$(pod_name a)" -c nxrm-app -- sh -c 'cat /proc/1/task/*/stat 2>/dev/null; true' |
       awk '/CompilerThre/ { sum += $15 + $16 } END { print sum }'
   }
-  for turn in CONT STOP CONT STOP CONT STOP; do
+  for turn in CONT STOP CONT STOP; do
     send_signal $turn us/understudy
     before=$(thread_ticks) since=$SECONDS
     say "  after SIG$turn to the daemon: $(nexus_percent) % of a core, and $(jq -n "($(thread_ticks) - $before) / $((SECONDS - since))") % for the compiler"

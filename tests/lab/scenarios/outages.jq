@@ -8,10 +8,11 @@ def line: "| " + join(" | ") + " |";
 def head: line, (map("---") | "|" + join("|") + "|");
 
 def takeovers:
-  map(select(.way == "takeover")) as $all
-  | [["killed", "lagging"], ["frozen"], ["cut"], ["hung"]] as $columns
-  | def row(name; f): [name, ($columns[] as $kinds | $all | map(select(.kind | IN($kinds[]))) | f | tostring)] | line;
-  (["seconds, median / maximum", "A killed", "A frozen", "A cut off", "the OSD of A frozen"] | head),
+  map(select(.way == "takeover" and .approved)) as $all
+  | ([["cut", "A cut off"], ["killed", "A killed"], ["frozen", "A frozen"], ["hung", "the OSD of A frozen"]]
+     | map(select(.[0] | IN($all[].kind)))) as $columns
+  | def row(name; f): [name, ($columns[] as [$kind] | $all | map(select(.kind == $kind)) | f | tostring)] | line;
+  (["seconds, median / maximum", $columns[][1]] | head),
   row("runs"; length),
   row("Cargo profile"; map(.build // "debug") | unique | join(", ")),
   row("from the outage to the approval request, or to the offer of a forced failover"; cell(.requested)),
@@ -41,4 +42,4 @@ def lags:
       (.loss.oldest | seconds), (.loss.named | seconds)] | map(tostring) | line);
 
 $ARGS.named.table as $table
-| if $table == "outages" then (map(.machine) | unique | join("; ")), "", takeovers elif $table == "fences" then fences else lags end
+| if $table == "outages" then (map(select(.approved).machine) | unique | join("; ")), "", takeovers elif $table == "fences" then fences else lags end

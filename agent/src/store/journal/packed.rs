@@ -4,6 +4,7 @@
 //! SHA-256 of all that follows, a line with the [`Head`], and then gzip of one `{"at":…,"record":…}` for each record. The head
 //! repeats the few records that are not routine, so that a search need not unpack the others. Start reading at [`pack`].
 
+use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Cursor, Read, Write};
 
 use data_encoding::BASE64;
@@ -70,16 +71,25 @@ fn compressed(events: &[u8]) -> io::Result<String> {
     Ok(BASE64.encode(&gzip.finish()?))
 }
 
+fn decompressed(events: &str) -> Option<VecDeque<(u64, String)>> {
+    let gzip = BASE64.decode(events.as_bytes()).ok()?;
+    let numbered =
+        |event: String| event.split_once(' ').and_then(|(number, text)| Some((number.parse().ok()?, text.into())));
+    BufReader::new(GzDecoder::new(&gzip[..])).lines().map(|event| numbered(event.ok()?)).collect()
+}
+
 /// Reads as the segment that was packed.
 pub struct Unpacked {
     pub head: Head,
     records: BufReader<GzDecoder<Cursor<Vec<u8>>>>,
     end: Link,
     line: Cursor<Vec<u8>>,
+    /// The events of the head that are not read yet, with the numbers of their lines.
+    events: Option<VecDeque<(u64, String)>>,
 }
 
 impl Unpacked {
-    /// Checks the digest of a packed file, without unpacking anything yet.
+    /// Checks the digest of a packed file, without unpacking its records yet.
     pub fn of(file: Vec<u8>) -> Result<Self, BadLine> {
         let parts = file.split_at_checked(line::HEX_LEN + 1);
         let is_intact = |(digest, rest): &(&[u8], &[u8])| *digest == format!("{}\n", line::sha256(rest)).as_bytes();
@@ -93,7 +103,9 @@ impl Unpacked {
         let mut gzip = Cursor::new(file);
         gzip.set_position(gzip_at as u64);
         let records = BufReader::with_capacity(BUFFER_BYTES, GzDecoder::new(gzip));
-        Ok(Self { end: head.before.clone(), head, records, line: Cursor::default() })
+        let unreadable = || BadLine::Damaged("its list of events cannot be read".into());
+        let events = head.events.as_deref().map(|events| decompressed(events).ok_or_else(unreadable)).transpose()?;
+        Ok(Self { end: head.before.clone(), head, records, line: Cursor::default(), events })
     }
 
     /// Hands each record that is not routine to `see`, without its hashes. The digest of the file vouches for it.
@@ -101,15 +113,10 @@ impl Unpacked {
     /// # Errors
     /// The number of a line that cannot be read, and why.
     pub fn skim(mut self, mut see: impl FnMut(Entry)) -> Result<(), (u64, BadLine)> {
-        if let Some(events) = &self.head.events {
-            let unreadable = || (1, BadLine::Damaged("its list of events cannot be read".into()));
-            let gzip = BASE64.decode(events.as_bytes()).map_err(|_| unreadable())?;
-            for event in BufReader::new(GzDecoder::new(&gzip[..])).lines() {
-                let event = event.map_err(|_| unreadable())?;
-                let (number, text) = event.split_once(' ').ok_or_else(unreadable)?;
-                let number: u64 = number.parse().map_err(|_| unreadable())?;
+        if let Some(events) = self.events {
+            for (number, text) in events {
                 let seq = self.head.before.seq.saturating_add(number);
-                see(line::decode_unchained(seq, text).map_err(|bad| (number, bad))?);
+                see(line::decode_unchained(seq, &text).map_err(|bad| (number, bad))?);
             }
             return Ok(());
         }
@@ -127,13 +134,27 @@ impl Unpacked {
         }
         Ok(())
     }
+
+    /// Whether the events have the next `record` unless it is routine. The chain does not cover them. At the end `record` is empty.
+    fn is_among_events(&mut self, record: &[u8]) -> bool {
+        let Some(events) = &mut self.events else { return true };
+        let next = (self.end.seq - self.head.before.seq).saturating_add(1);
+        match events.pop_front_if(|(number, _)| *number == next || record.is_empty()) {
+            Some((_, event)) => record.strip_suffix(b"\n") == Some(event.as_bytes()),
+            None => record.is_empty() || str::from_utf8(record).is_ok_and(is_routine),
+        }
+    }
 }
 
 impl Read for Unpacked {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.line.fill_buf()?.is_empty() {
             let mut record = Vec::new();
-            if self.records.read_until(b'\n', &mut record)? == 0 {
+            self.records.read_until(b'\n', &mut record)?;
+            if !self.is_among_events(&record) {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "its list of events differs from its records"));
+            }
+            if record.is_empty() {
                 return Ok(0);
             }
             let (line, end) = line::chained(&self.end, &record).ok_or(io::ErrorKind::InvalidData)?;

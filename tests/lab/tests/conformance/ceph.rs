@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tokio::process::Command;
+use understudy_clients::permit::{Change, Permit};
 use understudy_clients::rbd::connection::keep_connections;
-use understudy_clients::rbd::{Cli, beside, pool_of};
+use understudy_clients::rbd::holders::Holder;
+use understudy_clients::rbd::{Cli, RbdError, beside, pool_of};
 use understudy_clients::rbd_output::release;
-use understudy_core::ImageName;
+use understudy_core::{ImageName, RecoveryPoint};
 use understudy_fakes as fake;
 use understudy_fakes::ceph::Signal;
 use understudy_fakes::ceph::model::Image;
@@ -247,6 +249,47 @@ impl Both {
         }
         self.same_by_connection(Side::A, &["rbd/nexus-data", "rbd/team/parent", "rbd/team/child"]).await;
         self.same_by_connection(Side::B, &["rbd/nexus-data"]).await;
+        self.change_by_connection().await;
+    }
+
+    /// Takes and holds a point without any program, and removes a snapshot from a pool that is full.
+    async fn change_by_connection(&self) {
+        let real = async |line: &str| {
+            let answer = self.ask_real(Side::A, line).await;
+            assert_eq!(answer.code, Some(0), "{line}: {}", answer.stderr);
+            answer.stdout
+        };
+        let change = async |change: Change| {
+            let permit = Permit::until(tokio::time::Instant::now() + Duration::from_secs(30));
+            RbdError::unless_successful("the change", change.permitted(permit).unwrap().await).unwrap();
+        };
+        real("ceph osd pool create tight 1 1").await;
+        real("rbd create --size 8 --data-pool data tight/image").await;
+        let kept = self.programs_in("changes", Side::A, true);
+        let (cli, image) = (Cli::of_rbd(&kept, Duration::from_secs(30)), &ImageName::from("tight/image"));
+        let info = cli.info(image).await.unwrap();
+        std::fs::remove_file(&kept[0]).unwrap();
+        until("the connection", Duration::from_secs(30), || async { cli.list("rbd").await.ok() }).await.unwrap();
+        let holder = Holder { point: RecoveryPoint { taken_ms: 7 }, is_pinned: false };
+        let (snapshot, unfinished) = (format!("{image}@{}", holder.point), &Holder::UNFINISHED.name(image));
+
+        change(cli.take_snapshot(&snapshot)).await;
+        change(cli.begin_holder(image, &info, holder.point)).await;
+        change(cli.set_metadata(unfinished, "key", "a value")).await;
+        change(cli.rename(unfinished, &holder.name(image))).await;
+
+        let made = cli.info(&holder.name(image)).await.unwrap();
+        assert!(made.is_clone && made.has_object_map && made.data_pool.as_deref() == Some("data"), "{made:?}");
+        assert_eq!(cli.metadata(&holder.name(image), "key").await.unwrap().as_deref(), Some("a value"));
+        change(cli.remove_holder(image, holder)).await;
+        assert_eq!(cli.holders(image).await.unwrap(), []);
+
+        real("ceph osd pool set-quota tight max_objects 1").await;
+        let is_full = || async { real("ceph osd pool ls detail").await.contains("full_quota").then_some(()) };
+        until("the pool is full", Duration::from_secs(60), is_full).await.unwrap();
+        change(cli.remove_snapshot(&snapshot)).await;
+        assert!(cli.snapshots(image).await.unwrap().is_empty());
+        real("ceph osd pool set-quota tight max_objects 0").await;
     }
 
     /// Compares the readings of the daemon's own connection with those of the real programs.

@@ -91,11 +91,15 @@ async fn half_of_a_demotion_is_not_promoted() {
 
     assert!(early.contains("would leave a mixture") && late.contains("would leave a mixture"), "{early}\n{late}");
     assert_eq!(trial.role(0), (false, false));
-    // Ceph itself allows it, even without force.
+    // Ceph 18 itself allows it, even without force. Ceph 20 does not.
     let promoted = trial.by_hand("b", &["mirror", "image", "promote"], 0);
     let left = trial.stamps(0);
     lab.say(&format!("by hand: {promoted:?}, which left {}", left.iter().collect::<String>()));
-    assert!(promoted.status.success() && left.contains(&'A') && left.contains(&'B'));
+    assert!(left.contains(&'A') && left.contains(&'B'));
+    if !promoted.status.success() {
+        assert!(String::from_utf8_lossy(&promoted.stderr).contains("demotion is not propagated yet"));
+        return trial.end().await;
+    }
     // An operator who has done that, and repaired the image, can continue the run.
     trial.step(Step::Promote, 2).await;
     trial.end().await;

@@ -84,6 +84,7 @@ class Scope(ExitStack):
     def __init__(self, cluster: Cluster, request: Request) -> None:
         super().__init__()
         self.cluster, self.request = cluster, request
+        self.frees_space = False  # Without it, a request to a full pool waits for room.
         self.header = f"rbd_header.{request.get('id')}".encode()
 
     def pool(self, name: Optional[str] = None) -> c.c_void_p:
@@ -91,6 +92,8 @@ class Scope(ExitStack):
         check(rados.rados_ioctx_create(self.cluster.handle, pool.encode(), c.byref(io)), "open pool " + pool)
         self.callback(rados.rados_ioctx_destroy, io)
         rados.rados_ioctx_set_namespace(io, self.request["namespace"].encode())
+        if self.frees_space:
+            rados.rados_set_pool_full_try(io)
         return io
 
     def header_pool(self) -> c.c_void_p:

@@ -12,6 +12,7 @@ def create_snapshot(scope: Scope) -> None:
 
 
 def remove_snapshot(scope: Scope) -> None:
+    scope.frees_space = True
     check(rbd.rbd_snap_remove(scope.image(to_write=True), scope.request["name"].encode()), "remove the snapshot")
 
 
@@ -39,4 +40,5 @@ def rename(scope: Scope) -> None:
 
 
 def remove(scope: Scope) -> None:
+    scope.frees_space = True
     check(rbd.rbd_remove(scope.pool(), scope.request["image"].encode()), "remove the image")

@@ -20,6 +20,8 @@ from operations import CHANGES, READS, operation
 RENEW_SECONDS = 60  # A key that was revoked, or a file that leads elsewhere, shows after this time.
 NEW_SECONDS = 4  # The probes of all pairs share a login for less than their default period.
 OPERATION_SECONDS = 30
+# A change gets this long to give the lock of its image back. Behind `kubectl exec`, the end of the input is also how it is cancelled.
+LAST_CHANGE_SECONDS = 5
 
 
 class NewLogin:
@@ -69,4 +71,5 @@ def main() -> None:
     threads = ThreadPoolExecutor(64)
     for line in sys.stdin:
         threads.submit(answer, json.loads(line))
+    changing.acquire(timeout=LAST_CHANGE_SECONDS)
     os._exit(0)

@@ -74,6 +74,29 @@ fn the_events_among_many_routine_records_are_read_without_unpacking_those() {
 }
 
 #[test]
+fn a_list_of_events_that_differs_from_the_records_is_found_by_the_full_read() {
+    let routine = vec![Record::ClockError { pair: "nexus".into(), error_ms: None }; 100];
+    let packed_with = |first: &[Record]| {
+        let dir = tempfile::tempdir().unwrap();
+        Journal::open(dir.path(), ROOMY).unwrap().0.append(at(0), &[first, &routine].concat(), false).unwrap();
+        let packed = packed::pack(&fs::read(file(&dir, 1, "jsonl")).unwrap()).unwrap();
+        let [_digest, head, records] = Vec::from_iter(packed.splitn(3, |byte| *byte == b'\n'))[..] else { panic!() };
+        (serde_json::from_slice::<serde_json::Value>(head).unwrap(), records.to_vec())
+    };
+    let (mut head, records) = packed_with(&[started()]);
+
+    for (events, is_sound) in
+        [(vec![started()], true), (vec![], false), (vec![verdict()], false), (vec![started(), started()], false)]
+    {
+        head["events"] = packed_with(&events).0["events"].clone();
+        let rest = [head.to_string().as_bytes(), b"\n", &records].concat();
+        let mut unpacked = packed::Unpacked::of([line::sha256(&rest).as_bytes(), b"\n", &rest].concat()).unwrap();
+
+        assert_eq!(unpacked.read_to_end(&mut Vec::new()).is_ok(), is_sound, "{events:?}");
+    }
+}
+
+#[test]
 fn the_journals_of_earlier_releases_can_be_packed() {
     let stored = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/format-1")).unwrap();
     let journals = stored.filter_map(|folder| fs::read(folder.unwrap().path().join("journal-000001.jsonl")).ok());
