@@ -76,15 +76,19 @@ impl State {
     /// digest. A running plan is not changed.
     #[must_use]
     pub fn reload(self, old: &Policy, new: &Policy, now: Now) -> Self {
-        let State { self_check, pairs, retired, automatic_wall_ms, left_off } = self;
+        let State { self_check, mut pairs, mut retired, automatic_wall_ms, left_off } = self;
+        // The states that keep their position stay in their memory: moving thousands of them would hold the daemon up.
+        let both = || old.pairs.iter().zip(&new.pairs);
+        let kept = both().take_while(|(before, rules)| before.name == rules.name).count().min(pairs.len());
+        let others = pairs.split_off(kept).into_iter().zip(&old.pairs[kept..]);
         let mut known: BTreeMap<PairName, (PairState, &PairPolicy)> =
-            pairs.into_iter().zip(&old.pairs).map(|(state, rules)| (rules.name.clone(), (state, rules))).collect();
-        let mut retired = retired;
-        let pairs = new.pairs.iter().map(|rules| match known.remove(&rules.name) {
+            others.map(|(state, rules)| (rules.name.clone(), (state, rules))).collect();
+        let mut pairs: Vec<PairState> =
+            pairs.into_iter().zip(both()).map(|(state, (before, rules))| state.reloaded(before, rules, now)).collect();
+        pairs.extend(new.pairs[kept..].iter().map(|rules| match known.remove(&rules.name) {
             Some((state, before)) => state.reloaded(before, rules, now),
             None => PairState::restore(rules, retired.remove(&rules.name).unwrap_or_default(), now),
-        });
-        let pairs: Vec<PairState> = pairs.collect();
+        }));
         retired.extend(known.into_iter().map(|(name, (state, _))| (name, state.durable)));
         let self_check = if old.self_checks == new.self_checks { self_check } else { self_check.reloaded(new, now) };
         Self { self_check, pairs, retired, automatic_wall_ms, left_off }

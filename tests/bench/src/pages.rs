@@ -21,8 +21,10 @@ const SETTLE: Duration = Duration::from_secs(15);
 /// The time between two requests, so that they hit every phase of the viewers' polling.
 const APART: Duration = Duration::from_millis(37);
 
-/// Against the overview without viewers, which is the longest work that a viewer can cause.
-const LIMIT: f64 = 6.0;
+/// Against the overview without viewers.
+const PAGE_LIMIT: f64 = 6.0;
+/// The slowest of a thousand answers also waits for a turn of the loop over all pairs.
+const PAUSE_LIMIT: f64 = 20.0;
 
 /// The latency of both pages and the event loop's pause, with and without viewers.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
@@ -34,15 +36,16 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     sleep(SETTLE).await;
     let beside = Waits::of(&endpoint).await?;
     let time = |ms: f64| Duration::from_secs_f64(ms / 1e3);
-    let row = |what, ms| Row::against(what, time(ms), (time(alone.overview[1]), "× the overview alone"), LIMIT);
+    let row = |what, ms, bar| Row::against(what, time(ms), (time(alone.overview[1]), "× the overview alone"), bar);
     let page = |what, [median, most, slowest]: [f64; 3]| {
-        row(what, most).with_note(&format!("p95 of {ANSWERS} over TLS; median {median:.0} ms, slowest {slowest:.0} ms"))
+        row(what, most, PAGE_LIMIT)
+            .with_note(&format!("p95 of {ANSWERS} over TLS; median {median:.0} ms, slowest {slowest:.0} ms"))
     };
     let note = format!("slowest of {} answers of `/live`; without viewers {:.0} ms", 10 * ANSWERS, alone.live[2]);
     Ok(vec![
         page("overview of 1,000 pairs beside 100 viewers", beside.overview),
         page("page of one of 1,000 pairs beside 100 viewers", beside.pair),
-        row("event loop's longest pause beside 100 viewers", beside.live[2]).with_note(&note),
+        row("event loop's longest pause beside 100 viewers", beside.live[2], PAUSE_LIMIT).with_note(&note),
     ])
 }
 
