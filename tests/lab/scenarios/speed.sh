@@ -21,10 +21,10 @@ speed() { # [MIB]
   changed_image "$mib"; time_copies "$mib"
   # With less data, the start of the programs dominates, and the buffers do not fill.
   [ "$mib" -ge 5120 ] || { say "skipped: the limits, which need 5120 MiB"; return; }
-  expect "the copy and its comparison take at most 1.1 times as long as rbd" test $((10 * ours)) -le $((11 * by_rbd))
-  expect "and at most 1.5 times for scattered changes" test "$scattered_percent" -le 150
   expect "ten times the data takes at most ten times as long" test "$ours" -le $((10 * small_ms))
   expect "and at most a quarter more memory" test $((memory > 0 && 4 * memory <= 5 * small_kib)) = 1
+  expect "scattered changes take at most 1.5 times as long as with rbd" test "$scattered_percent" -le 150
+  expect "the copy and its comparison take no longer than rbd" test "$ours" -le "$by_rbd"
 }
 
 new_image() { # SITE MIB
