@@ -3,8 +3,8 @@
 //! Both go by rising offsets, so one number says where to resume. The caller must drop them when the lease ends. Start reading at
 //! [`Transfer::copy`].
 
-use understudy_clients::rbd::blocks::{Blocks, MAX_RANGES};
-use understudy_clients::rbd::objects::{CALLS_AT_ONCE, Image, Sum};
+use understudy_clients::rbd::blocks::Blocks;
+use understudy_clients::rbd::objects::{CALLS_AT_ONCE, Image, MAX_RANGES, Sum};
 use understudy_clients::rbd::writer::Writer;
 use understudy_clients::rbd::{Cli, RbdError};
 use understudy_clients::rbd_diff::{Block, Diff, Extent, total, union};

@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use understudy_core::{ImageName, ObjectSet};
 
 use super::access::Access;
-use super::objects::{Image, MAX_LIST};
+use super::objects::{Image, MAX_LIST, MAX_RANGES};
 use super::request::{Op, Request};
 use super::writer::{IMPORT_WITHIN, failure};
 use super::{Cli, RbdError, answer};
@@ -38,8 +38,6 @@ pub(super) const SCANNED_AT_ONCE: &str = "--rbd-concurrent-management-ops=128";
 /// `rbd export-diff` may hold so many bytes in memory, if that lets it ask many objects at once.
 const LITTLE: u64 = 512 << 20;
 
-/// The ranges of one call: its request must fit into a command line, and into the URL of `kubectl exec`.
-pub const MAX_RANGES: usize = 500;
 /// The ranges of a request in the input of the helper, which opens the image for each request.
 const RANGES_BY_INPUT: usize = 20_000;
 

@@ -7,7 +7,6 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::blocks::MAX_RANGES;
 pub use super::request::{Image, Pace, Unit};
 use super::request::{Op, Request};
 use super::{Cli, RbdError};
@@ -17,6 +16,9 @@ use crate::rbd_output::{Watcher, parse};
 
 /// Enough to list every object of an 8 TiB image.
 pub(super) const MAX_LIST: usize = 128 << 20;
+
+/// The ranges of one call: its request must fit into a command line, and into the URL of `kubectl exec`.
+pub const MAX_RANGES: usize = 500;
 
 /// [`Cli::first_difference`] makes so many calls at once, of [`MAX_RANGES`] each.
 pub const CALLS_AT_ONCE: usize = 8;
