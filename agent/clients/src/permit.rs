@@ -19,9 +19,8 @@ pub struct Expired(pub String);
 #[must_use]
 pub struct Change(pub(crate) Call, pub(crate) Option<Shortcut>);
 
-/// Does what a call would, with the same result and time limit. It may run the call for that. Neither starts after the given time.
-pub(crate) type Shortcut =
-    Box<dyn FnOnce(Call, Instant) -> BoxFuture<'static, Result<Answer, CallError>> + Send + Sync>;
+/// Does what a call would, with the same result and time limit. It may run the call for that. Neither starts later than the permit allows.
+pub(crate) type Shortcut = Box<dyn FnOnce(Call, Permit) -> BoxFuture<'static, Result<Answer, CallError>> + Send + Sync>;
 
 impl Change {
     /// The name of the program for messages.
@@ -39,9 +38,8 @@ impl Change {
     /// # Errors
     /// [`Expired`].
     pub fn permitted(self, permit: Permit) -> Result<impl Future<Output = Result<Answer, CallError>>, Expired> {
-        let begin_by = permit.begin_by;
-        let within = self.0.within.min(permit.time_or(format!("the lease leaves no time for {}", self.0.name))?);
-        Ok(self.within(within).run(begin_by))
+        let within = self.0.within.min(self.time_under(&permit)?);
+        Ok(self.within(within).run(permit))
     }
 
     /// The change with its own time limit, and the time that the permit covers. The caller must drop the change unless it gets
@@ -53,14 +51,17 @@ impl Change {
         self,
         permit: Permit,
     ) -> Result<(impl Future<Output = Result<Answer, CallError>>, Duration), Expired> {
-        let begin_by = permit.begin_by;
-        let left = permit.time_or(format!("the lease leaves no time for {}", self.0.name))?;
-        Ok((self.run(begin_by), left))
+        let left = self.time_under(&permit)?;
+        Ok((self.run(permit), left))
     }
 
-    async fn run(self, begin_by: Instant) -> Result<Answer, CallError> {
+    fn time_under(&self, permit: &Permit) -> Result<Duration, Expired> {
+        permit.time_left().ok_or_else(|| Expired(format!("the lease leaves no time for {}", self.0.name)))
+    }
+
+    async fn run(self, permit: Permit) -> Result<Answer, CallError> {
         match self.1 {
-            Some(shortcut) => shortcut(self.0, begin_by).await,
+            Some(shortcut) => shortcut(self.0, permit).await,
             None => process::run(self.0).await,
         }
     }
@@ -116,7 +117,11 @@ impl Permit {
     /// # Errors
     /// [`Expired`] with `why`, if no time is left.
     pub fn time_or(self, why: impl Into<String>) -> Result<Duration, Expired> {
-        Some(self.remaining()).filter(|left| !left.is_zero()).ok_or_else(|| Expired(why.into()))
+        self.time_left().ok_or_else(|| Expired(why.into()))
+    }
+
+    fn time_left(&self) -> Option<Duration> {
+        Some(self.remaining()).filter(|left| !left.is_zero())
     }
 
     /// The time left to start the write.

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{CONNECTIONS, Connection, Reply};
-use crate::permit::Change;
+use crate::permit::{Change, Permit};
 use crate::process::{self, Answer, Call, CallError, Exit};
 use crate::rbd::remembered::locked;
 use crate::rbd::request::Request;
@@ -25,29 +25,34 @@ impl Cli<'_> {
     /// The change `call`, or the same by `request` over the connection.
     pub(in crate::rbd) fn change_by(&self, request: Request, call: Call) -> Change {
         let rbd = self.rbd.to_vec();
-        Change(call, Some(Box::new(|call, begin_by| Box::pin(run(rbd, request, call, begin_by)))))
+        Change(call, Some(Box::new(|call, permit| Box::pin(run(rbd, request, call, permit)))))
     }
 }
 
 /// `call` itself runs only if the connection has failed to make the change, and the permit still lets a write begin.
-async fn run(rbd: Vec<String>, request: Request, call: Call, begin_by: Instant) -> Result<Answer, CallError> {
+async fn run(rbd: Vec<String>, request: Request, call: Call, permit: Permit) -> Result<Answer, CallError> {
     let deadline = Instant::now() + call.within;
     let connection = CONNECTIONS.of(&Cli::of_rbd(&rbd, call.within));
-    // The other half is left for the start of the program.
-    let turn_within = TURN_WITHIN.min(begin_by.saturating_duration_since(Instant::now()) / 2);
-    match timeout_at(deadline, connection.change(request, &call.name, turn_within)).await {
+    match timeout_at(deadline, connection.change(request, &call.name, &permit)).await {
         Ok(Some(ended)) => ended,
-        Ok(None) if Instant::now() < begin_by => {
-            process::run(Call { within: deadline.saturating_duration_since(Instant::now()), ..call }).await
-        }
-        Ok(None) | Err(_) => Err(CallError::Silent { name: call.name, within: call.within }),
+        Ok(None) if permit.to_begin().is_zero() => Err(CallError::NotStarted {
+            name: call.name,
+            source: std::io::Error::other("the lease must be read again"),
+        }),
+        Ok(None) => process::run(Call { within: deadline.saturating_duration_since(Instant::now()), ..call }).await,
+        Err(_) => Err(CallError::Silent { name: call.name, within: call.within }),
     }
 }
 
 impl Connection {
     /// `None` if the program may succeed where the connection has not. The program then meets what a repeated step would.
-    async fn change(&self, request: Request, name: &str, turn_within: Duration) -> Option<Result<Answer, CallError>> {
-        let _turn = timeout(turn_within, self.changing.lock()).await.ok()?;
+    async fn change(&self, request: Request, name: &str, permit: &Permit) -> Option<Result<Answer, CallError>> {
+        // The other half is left for the start of the program.
+        let _turn = timeout(TURN_WITHIN.min(permit.to_begin() / 2), self.changing.lock()).await.ok()?;
+        // The process may have stalled while it waited (S1).
+        if permit.to_begin().is_zero() {
+            return None;
+        }
         // The connection lives while this sender does.
         let questions = Some(locked(&self.state)).filter(|state| state.overdue == 0)?.questions.clone()?;
         let (reply, replied) = oneshot::channel();

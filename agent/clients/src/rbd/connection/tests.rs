@@ -148,6 +148,24 @@ async fn a_connection_that_fails_a_reading_finishes_its_snapshot_first() {
     assert_eq!(ended.unwrap().exit, Exit::SUCCESS);
 }
 
+#[tokio::test]
+async fn a_snapshot_whose_permit_ends_while_it_waits_for_its_turn_is_not_taken() {
+    let site = Site::connected(r#"printf '{"n":%s,"out":"null"}\n' "$n""#, "exit 0").await;
+    let (connection, _) = site.cli(WITHIN).connection().unwrap();
+    let turn = connection.changing.lock().await;
+    let permit = crate::permit::Permit::until(Instant::now() + WITHIN).begun_within(WITHIN / 4);
+    let (snapshot, _) = site.cli(WITHIN).take_snapshot("rbd/data@point").supervised(permit).unwrap();
+    let mut snapshot = std::pin::pin!(snapshot);
+    assert!(futures::poll!(&mut snapshot).is_pending());
+
+    tokio::time::pause();
+    tokio::time::advance(WITHIN / 3).await;
+    tokio::time::resume();
+    drop(turn);
+
+    assert!(matches!(snapshot.await, Err(crate::process::CallError::NotStarted { .. })));
+}
+
 struct Site {
     rbd: Vec<String>,
     folder: tempfile::TempDir,
