@@ -66,16 +66,16 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         if missing.is_empty() && waited_for.is_empty() {
             return Ok(StepDone::with_detail(view.account()));
         }
-        ctx.gate.progress([missing.clone(), waited_for].concat().join("; "));
+        ctx.gate.progress([missing.as_slice(), &waited_for].concat().join("; "));
         if !poller.next().await {
-            return match missing.is_empty() {
-                true => Ok(StepDone::with_detail(view.account())),
-                false => Err(StepError::transient(format!(
-                    "the route is not proven after {:?}: {}",
-                    check.within.0,
-                    missing.join("; ")
-                ))),
-            };
+            if !missing.is_empty() {
+                let why = format!("the route is not proven after {:?}: {}", check.within.0, missing.join("; "));
+                return Err(StepError::transient(why));
+            }
+            let resolvers = waited_for.join("; ");
+            let warning = format!("some users still reach the old site, until these answers expire: {resolvers}");
+            ctx.warn(Some("resolvers"), warning).await?;
+            return Ok(StepDone::with_detail(view.account()));
         }
     }
 }
