@@ -108,7 +108,7 @@ pub(super) fn start(
 ) {
     let begun = new_run(pair, pair.run_kind(), authority);
     let prepared = pair.durable.open_run().filter(|run| run.is_preparing() && run.kind == begun.kind).cloned();
-    let run = match prepared {
+    let mut run = match prepared {
         // A prepared run continues now that it is approved.
         Some(Run { id, epoch, mut steps, points, bound, notes, doubts, accepted_doubts, operator_waits, .. }) => {
             // Its check names the doubts again that nobody has accepted, and the run then waits for an operator.
@@ -118,6 +118,8 @@ pub(super) fn start(
         }
         None => Run { accepted, unfenced, ..begun },
     };
+    let warning = pair.why_age_misleads().map(|why| format!("the possible loss is unknown: {why}"));
+    run.notes.extend(warning.map(|warning| note::LOSS_UNKNOWN.entry(Step::Recheck, &warning)));
     pair.journal(Record::Gates { pair: pair.name(), at: Step::Recheck, gates });
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     report_role(pair);

@@ -88,6 +88,15 @@ impl Facts<'_> {
         self.watch.seen.assess(self.rules, Site::Remote, self.now).quorum_down
     }
 
+    /// Why the data of a failover may lack more than its age suggests. No step of the run would find that out.
+    pub(crate) fn why_age_misleads(&self) -> Option<String> {
+        let misleads = match self.run_kind().is_takeover() {
+            true => may_clone_lack_more(self, &self.cloned_points()),
+            false => self.differing_images().next().is_some(),
+        };
+        self.why_unknown().filter(|_| misleads)
+    }
+
     /// Why the loss bound is unknown; none while it is known.
     pub fn why_unknown(&self) -> Option<String> {
         if self.bound() != LossBound::Infinite {
@@ -141,11 +150,16 @@ impl Facts<'_> {
 }
 
 fn bound_of_clone(pair: &Facts<'_>, points: &[ImagePoint]) -> LossBound {
-    if pair.damaged_clone().is_some() || is_dated_ahead(pair, points) {
+    if may_clone_lack_more(pair, points) {
         return LossBound::Infinite;
     }
     // A recovery point was either synced first or backdated.
     bound_of(pair, points, DB_FLUSH_MS)
+}
+
+/// Whether a clone of `points` may lack data from before the time in their names.
+fn may_clone_lack_more(pair: &Facts<'_>, points: &[ImagePoint]) -> bool {
+    pair.damaged_clone().is_some() || is_dated_ahead(pair, points)
 }
 
 /// Whether a point that was taken after this one has an earlier time, by more than backdating and the clock error explain, or this

@@ -22,6 +22,8 @@ pub const WAITS: Note<u64> = Note::text("waits");
 pub const WARNING: Note<String> = Note::text("warning");
 /// Of any step: a warning about something that an operator must do after the run.
 pub const FOLLOW_UP: Note<String> = Note::text("warning-follow-up");
+/// Of `recheck`: the age of the data does not limit the loss of this run, and why. It is one of the [`WARNING`] notes.
+pub const LOSS_UNKNOWN: Note<String> = Note::text("warning-loss-unknown");
 /// Of `route-N` and `route-check`: the switch was sent, and nothing has shown that users arrive. It is one of the [`FOLLOW_UP`] notes.
 pub const UNCONFIRMED: Note<String> = Note::text("warning-follow-up-unconfirmed");
 /// Of `route-N`: its switch cannot be read back, and the public name has led to the destination.

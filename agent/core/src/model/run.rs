@@ -228,6 +228,16 @@ impl Run {
         self.preference().is_some_and(|preference| preference.within_ms.is_none())
     }
 
+    /// Whether its data may lack more than its age suggests. `bound` follows from that age alone.
+    pub fn is_loss_unknown(&self) -> bool {
+        self.noted(Step::Recheck, &note::LOSS_UNKNOWN).is_some()
+    }
+
+    /// The possible loss that is shown to people; none until the run has read the time of its data.
+    pub fn possible_loss(&self) -> Option<LossBound> {
+        self.bound.map(|bound| if self.is_loss_unknown() { LossBound::Infinite } else { bound })
+    }
+
     /// How long it took until Nexus was ready, without what only a drill copies and reads.
     pub fn ready_after_ms(&self) -> Option<u64> {
         let read_ms = self.noted(Step::Check, &note::READ_MS).unwrap_or(0);

@@ -186,6 +186,29 @@ fn a_copy_that_differs_and_has_no_proven_point_needs_a_consent() {
 }
 
 #[test]
+fn only_a_failover_on_damaged_data_warns_that_its_loss_is_unknown() {
+    let unproven = |policy| {
+        let mut world = World::with_a_point(comparing(policy));
+        end_round(&mut world, OBJECTS, &[7]);
+        world
+    };
+    for (mut world, is_damaged) in [(unproven(cloning()), true), (unproven(policy()), true), (damaged(), false)] {
+        let request = outage(&mut world).id;
+
+        let (accept_unfenced, reason) = (Some("power is off".into()), Some("better than nothing".into()));
+        let (accept_loss_ms, accept_doubts) = (Some(u64::MAX), Vec::new());
+        world
+            .command(OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, reason, accept_doubts })
+            .unwrap();
+        world.play_until(None);
+
+        let run = world.run_state();
+        assert_eq!(run.possible_loss().map(|loss| loss == LossBound::Infinite), Some(is_damaged));
+        assert_eq!(run.warnings().any(|warning| warning.contains("lacks data")), is_damaged);
+    }
+}
+
+#[test]
 fn an_outage_is_asked_about_while_a_round_hangs() {
     let mut world = World::with_a_point(comparing(cloning()));
 

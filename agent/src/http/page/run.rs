@@ -30,7 +30,7 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
             }
             h2 { (one_line(&run_title(pair, run, language))) }
             p { (one_line(&state)) @if let Some(why) = why { (language.colon()) (diagnostic(why, language)) } }
-            @if let Some(loss) = run.bound.filter(|_| run.has_ended() && run.is_moving() && pair.purpose.is_failover()) {
+            @if let Some(loss) = run.possible_loss().filter(|_| run.has_ended() && run.is_moving() && pair.purpose.is_failover()) {
                 p { (language.possible_loss()) (language.colon()) strong { (language.loss(loss)) } }
             }
             @if let Some(ms) = run.points.first().and_then(|point| point.source_time_ms).filter(|_| names_its_point) {

@@ -41,7 +41,7 @@ pub struct Results {
     /// When the old site was last found to take writes after the takeover, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_site_wrote_wall_ms: Option<i64>,
-    /// From when the data may lack uploads, and its time. None if the old site may have lost what came after it.
+    /// From when the data may lack uploads, and its time. None if the old site may have lost what came after it, or if the data is damaged.
     #[serde(skip)]
     data_wall_ms: Option<[i64; 2]>,
     /// Whether the run has not taken the data over yet, so that its loss may still grow.
@@ -112,7 +112,7 @@ impl Results {
                 .map(|point| point.source_time_ms)
                 .min()
                 .flatten()
-                .filter(|_| is_newest)
+                .filter(|_| is_newest && !run.is_loss_unknown())
                 .map(|ms| [ms.saturating_sub_unsigned(run.writeback_ms), ms]),
             clock_error_ms,
         })
@@ -200,11 +200,14 @@ pub(super) fn loss_until_takeover(run: &Run) -> Option<LossBound> {
     let witnessed = run.served_until_wall_ms.filter(|_| run.fence_confirmed().is_none());
     let unseen_ms =
         released.zip(witnessed).and_then(|(at, until_ms)| at.wall_ms.saturating_sub(until_ms).try_into().ok());
-    Some(bound_after(run.bound?, Duration::from_millis(unseen_ms.unwrap_or(0))))
+    Some(bound_after(run.possible_loss()?, Duration::from_millis(unseen_ms.unwrap_or(0))))
 }
 
 /// The loss of `run` on `points`, if the other site has taken no upload after `end_wall_ms`.
 pub(super) fn loss_until(run: &Run, points: &[ImagePoint], end_wall_ms: i64, clock_error_ms: Option<u64>) -> LossBound {
+    if run.is_loss_unknown() {
+        return LossBound::Infinite;
+    }
     let now_wall_ms = end_wall_ms.max(run.started.wall_ms);
     loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms: run.writeback_ms })
 }

@@ -52,6 +52,22 @@ fn the_loss_bound_is_that_of_the_last_look_before_the_promote() {
 }
 
 #[test]
+fn a_terminal_shows_that_the_loss_on_damaged_data_is_unknown() {
+    let mut range = failover();
+    for (_, record) in &mut range {
+        if let Record::RunStarted { run, .. } = record {
+            run.notes.extend([note::LOSS_UNKNOWN.entry(Step::Recheck, &"the copy lacks data".into())]);
+        }
+    }
+
+    let report = report(&entries(range), &run_id()).unwrap();
+
+    assert_eq!((report.loss.at_decision, report.loss.bound), (LossBound::Infinite, Some(LossBound::Infinite)));
+    let text = report.text_for(understudy_words::reader::Detail::Brief, crate::i18n::Language::English);
+    assert!(text.contains("the copy lacks data") && text.contains("The possible data loss is unknown."), "{text}");
+}
+
+#[test]
 fn a_step_that_was_tried_twice_counts_from_its_first_try() {
     let range = vec![
         (at(0), Record::RunStarted { pair: pair(), run: Box::new(Run { started: at(0), ..run() }) }),

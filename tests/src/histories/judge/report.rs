@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use understudy_agent::report::{self, Report};
-use understudy_core::{LossBound, Record, Role, RunId, RunKind, Step};
+use understudy_core::{CopyState, LossBound, Record, Role, RunId, RunKind, Step};
 use understudy_fakes::side::Side;
 
 use super::super::machine::now;
@@ -141,6 +141,15 @@ impl Failover {
         if report.old_site.is_none_or(|old| old.open_since_wall_ms.is_none()) {
             bounds("the time with two writers", report.old_site.map_or(0, |old| old.two_writers_ms), self.two_writers)?;
         }
+        let data_ms = report.loss.points.first().and_then(|point| point.source_time_ms);
+        let is_damaged = report
+            .copy
+            .as_ref()
+            .is_some_and(|copy| copy.state == CopyState::Differs && data_ms > copy.proven.map(|point| point.taken_ms));
+        ensure!(
+            !is_damaged || !matches!(report.loss.bound, Some(LossBound::AtMost(_))),
+            "false report: {run} limits the loss, and its data is known to be damaged"
+        );
         let (Some(results), Some(first), Some(last)) = (&report.targets, missing.first(), missing.last()) else {
             return Ok(());
         };
