@@ -13,4 +13,4 @@ pairs:
     rpo_max: 15m                          # the greatest loss that is accepted without an override (default 30m)
     route: [{ dns_update: { server: 10.0.0.53, zone: example.net, tsig: file:secrets/tsig } }] # sets the name in `url` to the new site
     # Beside this file are also nexus-ddrs/ with the Secrets, PV and PVC of Nexus, and nexus-ddrs.yaml with its custom resource.
-notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }] # who gets alerts and approval requests, for every pair
+notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }] # who gets alerts and approval requests, unless a pair has its own list

@@ -281,7 +281,7 @@ pub(crate) async fn sync_pod(bundle: &Bundle, site: &str, client: &kube::Client)
 }
 
 fn shell<'p>(pods: &'p PvcPods, site: &str) -> Result<Shell<'p>, StepError> {
-    pods.shell().ok_or_else(|| StepError::transient(format!("no running pod at {site} mounts the PVC of Nexus")))
+    pods.shell().ok_or_else(|| StepError::transient(format!("no running pod of Nexus at {site} mounts its PVC")))
 }
 
 async fn sync_in(shell: &Shell<'_>, site: &str, client: &kube::Client) -> Result<(), StepError> {

@@ -214,7 +214,7 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<(Exit, Page)> {
             }
             let hint = match run.data_fault(stuck) {
                 Some(_) => "`understudy status` shows the way out".to_owned(),
-                None => format!("to try it again: understudy retry {} {stuck}", run.id),
+                None => format!("to try it again: `understudy retry {} {stuck}`", run.id),
             };
             (format!("needs an operator: {stuck} is stuck; {hint}"), Exit::Failed)
         }

@@ -39,6 +39,7 @@ messages! {
     expected_after_drill(time): "about {time}, estimated from this drill", "约 {time}，根据本次演练估算";
     overlap_not_seen: "not seen", "未发现";
     overlap_seen(time): "seen for up to {time} of that", "其中观察到的最多为 {time}";
+    overlap_seen_so_far(time): "seen for at least {time} of that", "其中观察到的至少为 {time}";
     overlap_at_most(time, site, seen): "possible for at most {time}, while {site} was not known to be fenced; {seen}", "在未确认 {site} 已隔离期间，最多可能持续 {time}；{seen}";
     overlap_goes_on(since, site, seen): "possible from {since} until {site} is fenced; {seen}", "可能从 {since} 持续到 {site} 被隔离为止；{seen}";
     no_loss_found(site): "none found at {site}", "在 {site} 未发现丢失";

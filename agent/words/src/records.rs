@@ -291,8 +291,8 @@ pub fn proof_words(proof: &FenceProof) -> String {
     }
 }
 
-/// Whether a person needs the result of `step`: it counts the files that were copied, or names the snapshot that keeps what was overwritten.
+/// Whether a person needs the result of `step`: it counts the files that were copied, or names the snapshot or image that keeps the old data.
 pub fn has_result_for_people(step: understudy_core::Step) -> bool {
-    use understudy_core::Step::{Carry, Hold, Overwrite, Preserve};
-    matches!(step, Carry | Hold | Overwrite | Preserve)
+    use understudy_core::Step::{Carry, Clear, Hold, Overwrite, Preserve};
+    matches!(step, Carry | Clear | Hold | Overwrite | Preserve)
 }

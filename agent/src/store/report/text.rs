@@ -208,7 +208,7 @@ impl Report {
         let site = self.old_site_name(language);
         let seen = match old.observed_ms {
             0 => language.overlap_not_seen().into(),
-            ms if old.writes == Writes::Accepted => language.overlap_seen(language.at_least(language.rounded(ms))),
+            ms if old.writes == Writes::Accepted => language.overlap_seen_so_far(language.rounded(ms)),
             ms => language.overlap_seen(language.rounded(ms)),
         };
         let time = match (old.two_writers_ms, old.open_since_wall_ms) {
