@@ -255,7 +255,10 @@ fn ready<'p>(manifest: &Manifest, namespace: &str, patches: impl Iterator<Item =
     patches.for_each(|patch| json_patch::merge(&mut object, patch));
     if identity(&object) != named {
         let message = format!("{manifest}: deploy.patch changes its apiVersion, kind, name or namespace");
-        return Err(Fault::new(message, "remove them from the patch"));
+        return Err(Fault::new(
+            message,
+            "remove them from the patch. A patch cannot change a Secret, ConfigMap or PVC",
+        ));
     }
     check_texts(manifest, &object, false).map(|()| object)
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use understudy_clients::clock::wall_ms;
 use understudy_core::RunKind;
+use understudy_core::note::STILL_STARTING;
 
 use super::tasks;
 use crate::workload::choice::{Recorded, for_restore};
@@ -37,8 +38,6 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
     }
     let is_tried = ctx.input.kind == RunKind::Restore;
-    let starting =
-        || StepDone::with_detail(format!("Nexus at {there} is starting; `understudy status` shows whether it serves"));
     // A Nexus that was not tried may never start, and the run must not keep recovery points and failovers waiting.
     let within = if is_tried { site.start_limit() } else { site.start_limit().min(UNTRIED_START) };
     let deadline = Instant::now() + within;
@@ -49,6 +48,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     match if is_tried { site.while_it_can_start(released).await? } else { released.await? } {
         true => app.renew_password(ctx).await.map(|()| StepDone::with_detail(format!("Nexus at {there} takes writes"))),
         false if is_tried => Err(StepError::permanent(format!("Nexus at {there} took no writes within {within:?}"))),
-        false => app.warn_of_password(ctx).await.map(|()| starting()),
+        false => {
+            let starting = format!("Nexus at {there} is starting; `understudy status` shows whether it serves");
+            ctx.note(STILL_STARTING, &starting).await?;
+            app.warn_of_password(ctx).await.map(|()| StepDone::with_detail(starting))
+        }
     }
 }

@@ -73,8 +73,8 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
                 return Err(StepError::transient(why));
             }
             let resolvers = waited_for.join("; ");
-            let warning = format!("some users still reach the old site, until these answers expire: {resolvers}");
-            ctx.warn(Some("resolvers"), warning).await?;
+            let warning = format!("when the route was checked, some users still reached the old site: {resolvers}");
+            ctx.ask_for_follow_up("resolvers", warning).await?;
             return Ok(StepDone::with_detail(view.account()));
         }
     }

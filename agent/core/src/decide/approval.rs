@@ -76,7 +76,8 @@ fn obstacles(pair: &Facts<'_>) -> Vec<String> {
 
 /// The request as the readings show it now. What an approval is bound to stays: the evidence, the expiry, and the loss that it accepts.
 pub(crate) fn as_of_now(pair: &Facts<'_>, request: Request) -> Request {
-    let of_run = pair.durable.moving_run().and_then(|run| run.bound_now(pair.now, pair.durable.clock_error_ms));
+    let run = pair.durable.moving_run().filter(|run| !run.is_loss_unknown());
+    let of_run = run.and_then(|run| run.bound_now(pair.now, pair.durable.clock_error_ms));
     let bound = of_run.unwrap_or_else(|| pair.bound());
     let now = new_request(pair, request.request_kind, request.evidence.clone());
     if !pair.leads() {

@@ -118,8 +118,7 @@ pub(super) fn start(
         }
         None => Run { accepted, unfenced, ..begun },
     };
-    let warning = pair.why_age_misleads().map(|why| format!("the possible loss is unknown: {why}"));
-    run.notes.extend(warning.map(|warning| note::LOSS_UNKNOWN.entry(Step::Recheck, &warning)));
+    run.notes.extend(unknown_loss(pair, run.kind));
     pair.journal(Record::Gates { pair: pair.name(), at: Step::Recheck, gates });
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     report_role(pair);
@@ -134,6 +133,7 @@ pub(super) fn start(
 pub(super) fn begin(pair: &mut Effects<'_>, kind: RunKind, authority: Authority, notes: Vec<(String, String)>) {
     let mut run = new_run(pair, kind, authority);
     run.notes.extend(notes);
+    run.notes.extend(unknown_loss(pair, kind));
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     if kind.takes_over() {
         report_role(pair);
@@ -142,6 +142,13 @@ pub(super) fn begin(pair: &mut Effects<'_>, kind: RunKind, authority: Authority,
     if kind.takes_over() || kind.is_return() || kind.is_restore() || kind == RunKind::Restart {
         pair.notify_start();
     }
+}
+
+/// The note [`note::LOSS_UNKNOWN`], if a run of `kind` needs it.
+fn unknown_loss(pair: &Facts<'_>, kind: RunKind) -> Option<(String, String)> {
+    let names_loss = kind.is_takeover() || kind.is_failover() || kind.is_drill();
+    let why = pair.why_age_misleads(kind).filter(|_| names_loss)?;
+    Some(note::LOSS_UNKNOWN.entry(Step::Recheck, &format!("the possible loss is unknown: {why}")))
 }
 
 /// Creates a run that has not started yet.

@@ -5,7 +5,7 @@
 use super::effects::Effects;
 use super::facts::Facts;
 use crate::model::{
-    DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, Mode, RECENT_MS, RecoveryPoint, Site,
+    DB_FLUSH_MS, Domain, ImageFacts, ImagePoint, LossBound, LossTerms, Mode, RECENT_MS, RecoveryPoint, RunKind, Site,
     loss_bound, millis, signed, skew_ms,
 };
 
@@ -88,13 +88,17 @@ impl Facts<'_> {
         self.watch.seen.assess(self.rules, Site::Remote, self.now).quorum_down
     }
 
-    /// Why the data of a failover may lack more than its age suggests. No step of the run would find that out.
-    pub(crate) fn why_age_misleads(&self) -> Option<String> {
-        let misleads = match self.run_kind().is_takeover() {
-            true => may_clone_lack_more(self, &self.cloned_points()),
-            false => self.differing_images().next().is_some(),
+    /// Why the data of a run of `kind` may lack more than its age suggests. No step of the run would find that out.
+    pub(crate) fn why_age_misleads(&self, kind: RunKind) -> Option<String> {
+        let misleads = match kind.is_failover() {
+            true => self.differing_images().next().is_some(),
+            false => may_clone_lack_more(self, &self.cloned_points()),
         };
-        self.why_unknown().filter(|_| misleads)
+        let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+        let accepted = self.accepted_difference().map(|image| {
+            format!("the copy of {image} at {here} lacked data of {there}, and an operator has accepted it with `trust-copy`")
+        });
+        self.why_unknown().filter(|_| misleads).or(accepted)
     }
 
     /// Why the loss bound is unknown; none while it is known.

@@ -14,6 +14,18 @@ impl Facts<'_> {
         self.rules.images.iter().filter(|image| self.durable.differs(image))
     }
 
+    /// An image whose copy lacked data when an operator accepted it, and has not been compared since.
+    pub(crate) fn accepted_difference(&self) -> Option<&ImageName> {
+        let is_accepted = |image| self.durable.comparisons.get(image).is_some_and(|one| one.has_accepted_difference);
+        self.rules.images.iter().find(|image| is_accepted(*image))
+    }
+
+    /// Whether a clone may differ from the same recovery point at the other site. A return must then copy all of it (X11).
+    pub(crate) fn may_clone_differ(&self) -> bool {
+        self.differing_images().next().or(self.damaged_clone()).or(self.accepted_difference()).is_some()
+            || self.is_comparison_repeated()
+    }
+
     /// Whether the copy is being compared again, because a node may have lost Ceph.
     pub(crate) fn is_comparison_repeated(&self) -> bool {
         let mut known = self.rules.images.iter().filter_map(|image| self.durable.comparisons.get(image));

@@ -62,6 +62,9 @@ pub struct Comparison {
     /// The objects in which the copy lacks data.
     #[serde(default, skip_serializing_if = "ObjectSet::is_empty")]
     pub differing: ObjectSet,
+    /// Whether `unchecked` has objects that differed, until an operator accepted that with `trust-copy`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_accepted_difference: bool,
     /// The next object of the pass.
     pub cursor: u64,
     /// When the pass began.
@@ -141,6 +144,7 @@ impl Comparison {
                 differing: known.map(|known| known.differing.clone()).unwrap_or_default(),
                 proven: known.and_then(|known| known.proven),
                 gap: known.and_then(|known| known.gap),
+                has_accepted_difference: known.is_some_and(|known| known.has_accepted_difference),
                 pass_wall_ms: now_wall_ms,
                 ..Comparison::default()
             },
@@ -204,6 +208,7 @@ impl Comparison {
         if !self.differing.is_empty() {
             self.unchecked = self.unchecked.with(&std::mem::take(&mut self.differing)).coarsened(MAX_RANGES);
             self.proven = None;
+            self.has_accepted_difference = true;
         }
     }
 }
@@ -246,6 +251,7 @@ impl Round {
         }
         if next.unchecked.is_empty() {
             next.whole_wall_ms.get_or_insert(next.pass_wall_ms);
+            next.has_accepted_difference = false;
         }
         let left = ObjectSet::from(next.cursor..self.pass_until).without(checked);
         next.cursor = left.into_numbers().next().unwrap_or(self.pass_until.max(next.cursor));

@@ -22,8 +22,11 @@ pub const WAITS: Note<u64> = Note::text("waits");
 pub const WARNING: Note<String> = Note::text("warning");
 /// Of any step: a warning about something that an operator must do after the run.
 pub const FOLLOW_UP: Note<String> = Note::text("warning-follow-up");
-/// Of `recheck`: the age of the data does not limit the loss of this run, and why. It is one of the [`WARNING`] notes.
-pub const LOSS_UNKNOWN: Note<String> = Note::text("warning-loss-unknown");
+/// Of `recheck`: the age of the data does not limit the loss of this run, and why. It is one of the [`FOLLOW_UP`] notes, except in a
+/// drill, which has no such step.
+pub const LOSS_UNKNOWN: Note<String> = Note::text("warning-follow-up-loss-unknown");
+/// Of `start-up`: Nexus did not serve yet when the step ended. It is one of the [`FOLLOW_UP`] notes.
+pub const STILL_STARTING: Note<String> = Note::text("warning-follow-up-starting");
 /// Of `route-N` and `route-check`: the switch was sent, and nothing has shown that users arrive. It is one of the [`FOLLOW_UP`] notes.
 pub const UNCONFIRMED: Note<String> = Note::text("warning-follow-up-unconfirmed");
 /// Of `route-N`: its switch cannot be read back, and the public name has led to the destination.

@@ -81,7 +81,7 @@ pub struct Run {
     pub unfenced: Option<Consent>,
     /// What a promote would leave, read before the quiesce.
     pub points: Vec<ImagePoint>,
-    /// The loss bound, from the consistency point and updated by each recheck.
+    /// The loss bound, from the age of the data, and updated by each recheck. It ignores damage of the copy, unlike the bound in the report.
     pub bound: Option<LossBound>,
     /// Path of the nonce artifact that `verify` uploaded.
     pub nonce: Option<String>,

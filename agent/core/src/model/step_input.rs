@@ -60,7 +60,7 @@ pub struct StepInput {
     /// The mappings of the images at the other site that were not seen to be removed (X11).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mappings: Vec<Mapping>,
-    /// Whether the copy is known to lack data, or is being compared again after a node has lost Ceph.
+    /// Whether the copy or the chosen recovery point was found to lack data, or the copy is being compared again after a node has lost Ceph.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_copy_suspect: bool,
     /// Whether Nexus at the other site fails and has lost its storage, in a forced run. No fence can be confirmed then (L7).

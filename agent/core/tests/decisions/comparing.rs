@@ -209,6 +209,55 @@ fn only_a_failover_on_damaged_data_warns_that_its_loss_is_unknown() {
 }
 
 #[test]
+fn a_takeover_after_trust_copy_warns_and_makes_the_return_copy_everything() {
+    let mut world = damaged();
+    world.command(OperatorCommand::TrustCopy { image: "rbd/data".into(), reason: "too old".into() }).unwrap();
+    outage(&mut world);
+
+    world.approve().unwrap();
+    world.play_until(None);
+
+    assert!(world.inputs().iter().any(|input| input.step == Step::Clone && input.is_copy_suspect));
+    assert_eq!(world.run_state().possible_loss(), Some(LossBound::Infinite));
+    assert!(world.run_state().follow_ups().any(|warning| warning.contains("trust-copy")));
+}
+
+#[test]
+fn a_second_request_does_not_limit_the_loss_on_damaged_data() {
+    let mut world = World::with_a_point(comparing(cloning()));
+    end_round(&mut world, OBJECTS, &[7]);
+    let request = outage(&mut world).id;
+    let (accept_loss_ms, reason) = (Some(u64::MAX), Some("better than nothing".into()));
+
+    world
+        .command(OperatorCommand::Approve {
+            request,
+            accept_unfenced: None,
+            accept_loss_ms,
+            reason,
+            accept_doubts: Vec::new(),
+        })
+        .unwrap();
+    world.play_until(Some(Step::Fence));
+    world.done(Step::Fence);
+    world.run(5);
+
+    let request = world.view().request.map(|request| (request.request_kind, request.bound));
+    assert_eq!(request, Some((RequestKind::Unfenced, LossBound::Infinite)));
+}
+
+#[test]
+fn a_drill_on_damaged_data_has_an_unknown_loss() {
+    let mut world = World::with_a_point(comparing(cloning()));
+    end_round(&mut world, OBJECTS, &[7]);
+
+    world.command(OperatorCommand::Drill { reason: "test".into() }).unwrap();
+    world.play_until(None);
+
+    assert_eq!(world.run_state().possible_loss(), Some(LossBound::Infinite));
+}
+
+#[test]
 fn an_outage_is_asked_about_while_a_round_hangs() {
     let mut world = World::with_a_point(comparing(cloning()));
 

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use understudy_core::{Now, Run, Step, StepStatus};
+use understudy_core::{Now, Run, Step, StepStatus, note};
 
 /// The steps that stop Nexus, and those that may only refuse uploads.
 const STOPS: [Step; 2] = [Step::Stop, Step::ShutDown];
@@ -22,7 +22,7 @@ impl Interruption {
     /// None if `run` has not interrupted users, or has not served them again yet.
     pub(super) fn of(run: &Run) -> Option<Self> {
         let stop = run.steps.iter().find(|entry| STOPS.contains(&entry.step) || REFUSES_UPLOADS.contains(&entry.step));
-        let stop = stop.filter(|_| run.plan().planned)?;
+        let stop = stop.filter(|_| run.plan().planned && run.noted(Step::StartUp, &note::STILL_STARTING).is_none())?;
         Some(Self { ms: served_again(run)?.ms_after(stop.began?), was_stopped: STOPS.contains(&stop.step) })
     }
 }

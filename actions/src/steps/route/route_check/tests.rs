@@ -152,7 +152,7 @@ async fn a_resolver_that_still_gives_the_old_address_is_named_and_is_not_a_failu
     let lagging = format!("resolver {} answers with 10.1.0.20 for 45 s more", cache.address);
     assert!(result.unwrap().detail.contains(&lagging));
     assert!(gate.shown.lock().unwrap().last().unwrap().contains(&lagging));
-    assert!(gate.notes().iter().any(|(key, text)| key.ends_with("warning-resolvers") && text.contains(&lagging)));
+    assert!(gate.notes().iter().any(|(key, text)| key.ends_with("follow-up-resolvers") && text.contains(&lagging)));
 }
 
 #[tokio::test]

@@ -122,6 +122,18 @@ fn round(known: Option<&Comparison>, number: i64, changed: Option<&[u64]>, now_w
     Comparison::begin_round(known, of, changed.map(|all| all.iter().copied().collect()), POLICY, now_wall_ms)
 }
 
+#[test]
+fn an_accepted_difference_is_remembered_until_its_objects_are_compared_again() {
+    let mut accepted = all_of(round(Some(&equal()), 2, Some(&[7]), 0), &[7]);
+    accepted.accept_differences();
+
+    for changed in [None, Some(&[3][..])] {
+        let unfinished = round(Some(&accepted), 3, changed, 0).end(&none(), &none());
+        assert!(unfinished.has_accepted_difference);
+        assert!(!all_of(round(Some(&unfinished), 4, Some(&[]), 0), &[]).has_accepted_difference);
+    }
+}
+
 fn all_of(round: Round, differing: &[u64]) -> Comparison {
     let checked = round.queue().collect();
     round.end(&checked, &differing.iter().copied().collect())
