@@ -3,10 +3,10 @@
 //! A mark outlives the journal, and the daemon of the other site reads it too (X9). Start reading at [`Origin`].
 
 use understudy_clients::rbd::Cli;
-use understudy_core::ImageName;
+use understudy_core::{ImageName, RecoveryPoint};
 
 use crate::rbd::change_again;
-use crate::{Gatekeeper, StepError};
+use crate::{Context, Gatekeeper, StepError};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Origin {
@@ -31,6 +31,18 @@ impl Origin {
 
     pub(crate) async fn mark(self, cli: &Cli<'_>, image: &ImageName, gate: &dyn Gatekeeper) -> Result<(), StepError> {
         change_again(cli.set_metadata(image, self.key(), image.as_str()), gate.permit().await?).await
+    }
+}
+
+/// Marks `clone` if its `point` is known to differ by now. The comparison can find that at any time between the clone and the return.
+pub(crate) async fn mark_if_differing(
+    ctx: &Context,
+    clone: &ImageName,
+    point: Option<RecoveryPoint>,
+) -> Result<(), StepError> {
+    match point.is_some_and(|point| ctx.input.differing_points.contains(&point)) {
+        true => Origin::SuspectPoint.mark(&super::cli(ctx)?, clone, &*ctx.gate).await,
+        false => Ok(()),
     }
 }
 

@@ -28,6 +28,7 @@ pub fn step_input(run: &str, step: Step) -> StepInput {
         accepted_doubts: Vec::new(),
         mappings: Vec::new(),
         is_copy_suspect: false,
+        differing_points: Default::default(),
         has_lost_storage: false,
         may_stay_unfenced: false,
     }

@@ -574,6 +574,7 @@ mod tests {
             accepted_doubts: Vec::new(),
             mappings: Vec::new(),
             is_copy_suspect: false,
+            differing_points: Default::default(),
             has_lost_storage: false,
             may_stay_unfenced: false,
         };

@@ -24,6 +24,9 @@ impl Expectation {
 fn has_fields(value: &Value, pattern: &Value) -> bool {
     match pattern {
         Value::Object(fields) => value.is_object() && fields.iter().all(|(key, field)| has_fields(&value[key], field)),
+        Value::String(text) if let Some(start) = text.strip_suffix('*') => {
+            value.as_str().is_some_and(|value| value.starts_with(start))
+        }
         _ => value == pattern,
     }
 }

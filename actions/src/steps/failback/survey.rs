@@ -11,7 +11,7 @@ use understudy_core::note::NOT_MIRRORED;
 
 use super::sites::{Difference, Of, ReturnSites};
 use super::{carry, users};
-use crate::clones::origin::Origin;
+use crate::clones::origin::{Origin, mark_if_differing};
 use crate::clones::serving;
 use crate::context::estimate::size;
 use crate::exports::{follow_upgrade, last_resource};
@@ -60,6 +60,7 @@ pub(crate) async fn run(
     if let Some(warning) = way_back::check(&ctx.way_back(), &resource).await? {
         ctx.warn(Some("release"), warning).await?;
     }
+    mark_if_differing(ctx, &sites.clone, sites.point).await?;
     ctx.gate.progress("reading what has changed at both sites".into());
     let surveyed = survey(ctx, &sites).await;
     if surveyed.as_ref().is_err_and(StepError::is_permanent) && is_mirrored(&sites).await.is_ok_and(|is| !is) {

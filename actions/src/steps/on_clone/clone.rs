@@ -111,7 +111,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Origin::OlderPoint.mark(&cli, image, &*ctx.gate).await?;
     }
     let is_proven = ctx.noted(PREFERRED)?.is_some_and(|preference| Some(preference.proven) == point);
-    if ctx.input.kind.is_takeover() && ctx.input.is_copy_suspect && !is_proven {
+    if ctx.input.kind.serves_from_clone() && ctx.input.is_copy_suspect && !is_proven {
         Origin::SuspectPoint.mark(&cli, image, &*ctx.gate).await?;
     }
     let bundle = clone.bundle(ctx)?;

@@ -3,10 +3,10 @@
 //! It runs when Nexus is ready and the old site can no longer write. It marks the image, releases the read-only
 //! mode, creates the related objects, applies the regular resource, and removes the isolation. Each part is safe to repeat. Start reading at [`run`].
 
-use understudy_core::ImageMark;
+use understudy_core::{ImageMark, RecoveryPoint};
 
 use super::node_port;
-use crate::clones::{CloneRef, cli, isolation, objects};
+use crate::clones::{CloneRef, cli, isolation, objects, origin};
 use crate::k8s::object::Object;
 use crate::nexus::last_write;
 use crate::rbd::marks;
@@ -24,6 +24,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let resource = deploy::load(ctx, Some(&bundle))?;
     last_write::confirm_fenced(ctx).await?;
     let cli = cli(ctx)?;
+    let point =
+        ctx.input.points.first().and_then(|point| point.source_time_ms).map(|taken_ms| RecoveryPoint { taken_ms });
+    origin::mark_if_differing(ctx, clone.image()?, point).await?;
     let mark = marks::set(&cli, clone.image()?, ImageMark::Released, &*ctx.gate);
     let local = ctx.local();
     let (app, ()) = tokio::try_join!(local.isolated_app(&bundle), mark)?;

@@ -70,7 +70,10 @@ impl Facts<'_> {
 
     /// An image whose clone may lack data.
     pub fn damaged_clone(&self) -> Option<&ImageName> {
-        let is_suspect = self.chosen_point().is_some_and(|point| self.durable.history.differing.contains(&point));
+        // After a resync only the history knows of the damage, and a held point may be the only one.
+        let held = self.point_to_clone().filter(|point| self.held_only().contains(point));
+        let is_suspect =
+            self.chosen_point().or(held).is_some_and(|point| self.durable.history.differing.contains(&point));
         let is_equal = |point| self.was_found_equal(point) && Some(point) <= self.proven_point();
         let is_sound = clones_proven_point(self) || self.chosen_point().is_some_and(is_equal);
         let differing = self.differing_images().next().filter(|_| !is_sound);

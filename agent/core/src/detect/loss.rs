@@ -95,7 +95,8 @@ impl Facts<'_> {
             false => may_clone_lack_more(self, &self.cloned_points()),
         };
         let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
-        let accepted = self.accepted_difference().map(|image| {
+        let is_equal = !kind.is_failover() && self.chosen_point().is_some_and(|point| self.was_found_equal(point));
+        let accepted = self.accepted_difference().filter(|_| !is_equal).map(|image| {
             format!("the copy of {image} at {here} lacked data of {there}, and an operator has accepted it with `trust-copy`")
         });
         self.why_unknown().filter(|_| misleads).or(accepted)

@@ -20,10 +20,9 @@ impl Facts<'_> {
         self.rules.images.iter().find(|image| is_accepted(*image))
     }
 
-    /// Whether a clone may differ from the same recovery point at the other site. A return must then copy all of it (X11).
-    pub(crate) fn may_clone_differ(&self) -> bool {
-        self.differing_images().next().or(self.damaged_clone()).or(self.accepted_difference()).is_some()
-            || self.is_comparison_repeated()
+    /// Whether an unproven recovery point may differ between the sites. The return from its clone must then copy all data (X11).
+    pub(crate) fn may_copy_differ(&self) -> bool {
+        self.differing_images().next().or(self.accepted_difference()).is_some() || self.is_comparison_repeated()
     }
 
     /// Whether the copy is being compared again, because a node may have lost Ceph.

@@ -1,6 +1,6 @@
 //! What the core gives to a step.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,7 @@ use super::mirror::ImagePoint;
 use super::names::{ImageName, RunId};
 use super::outstanding::Outstanding;
 use super::reading::Domain;
+use super::recovery::RecoveryPoint;
 use super::step::Step;
 
 /// The input of a step.
@@ -60,9 +61,12 @@ pub struct StepInput {
     /// The mappings of the images at the other site that were not seen to be removed (X11).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mappings: Vec<Mapping>,
-    /// Whether the copy or the chosen recovery point was found to lack data, or the copy is being compared again after a node has lost Ceph.
+    /// Whether the copy was found to lack data, or is being compared again after a node has lost Ceph.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_copy_suspect: bool,
+    /// The recovery points that may lack data at this site. They stay so after a repair or a resync.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub differing_points: BTreeSet<RecoveryPoint>,
     /// Whether Nexus at the other site fails and has lost its storage, in a forced run. No fence can be confirmed then (L7).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_lost_storage: bool,

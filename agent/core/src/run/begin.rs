@@ -100,7 +100,8 @@ pub(crate) fn input_for(pair: &Facts<'_>, run: &Run, step: Step, attempt: u32) -
         mappings: pair.durable.clients.known_mappings().cloned().collect(),
         has_lost_storage,
         may_stay_unfenced: has_lost_storage && is_accepted && run.kind.is_takeover() && !run.is_past_no_return(),
-        is_copy_suspect: pair.may_clone_differ(),
+        is_copy_suspect: pair.may_copy_differ(),
+        differing_points: pair.durable.history.differing.clone(),
         accepted_doubts: run.accepted_doubts.iter().map(|accepted| accepted.doubt.name.clone()).collect(),
     }
 }
