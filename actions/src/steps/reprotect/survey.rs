@@ -1,12 +1,15 @@
-//! Step `survey`: which image Nexus uses at each site, and whether the one here may be set aside. Only reads.
+//! Step `survey`: which image Nexus uses at each site, and whether the one here may be set aside.
+//!
+//! It changes nothing, except that it removes a Nexus that was only prepared for a failover.
 //!
 //! Start reading at [`run`].
 
 use understudy_clients::rbd::Cli;
 use understudy_core::note::{NEEDS_DATA, SET_ASIDE};
-use understudy_core::{Doubt, Identity, ImageName};
+use understudy_core::{CloneState, CloneUsage, Doubt, Identity, ImageName};
 
 use super::{HERE, THERE, active, carry_mode, is_split, standby};
+use crate::clones::{removal, serving};
 use crate::nexus::health;
 use crate::rbd::claims::image_at;
 use crate::rbd::held;
@@ -45,6 +48,7 @@ pub(crate) async fn run(
     if ctx.noted(NEEDS_DATA)? == Some(true) && !ctx.input.images.contains(&there) {
         refuse_without_data(ctx, &there).await?;
     }
+    remove_preparation(ctx).await?;
     let here = match image_at(&ctx.input.images, ctx.standby()?, &bundle).await? {
         Some(image) if exists(&local, &image).await? => Some(image),
         // Even without a claim, a mirrored image of the same name may still exist.
@@ -78,6 +82,17 @@ pub(crate) async fn run(
     later_steps.await?;
     ctx.note(HERE, &here).await?;
     Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
+}
+
+/// A preparation gives way to this run, and leaves its clone behind the PVC. That clone has no data of its own.
+async fn remove_preparation(ctx: &Context) -> Result<(), StepError> {
+    if ctx.input.outstanding.leftover_for(&ctx.input.run).is_some_and(|left| left.state == CloneState::Prepared)
+        && let Some(clone) = serving::at_claim(ctx).await?
+        && serving::usage(ctx, &clone).await? == CloneUsage::Prepared
+    {
+        Box::pin(removal::leftover(ctx)).await?;
+    }
+    Ok(())
 }
 
 /// The pair would follow `there`, and no command could use its present copy any more (X8).
