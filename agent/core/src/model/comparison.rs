@@ -62,7 +62,7 @@ pub struct Comparison {
     /// The objects in which the copy lacks data.
     #[serde(default, skip_serializing_if = "ObjectSet::is_empty")]
     pub differing: ObjectSet,
-    /// Whether `unchecked` has objects that differed, until an operator accepted that with `trust-copy`.
+    /// Whether `trust-copy` has moved objects from `differing` to `unchecked`. It is cleared when no object is unchecked any more.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_accepted_difference: bool,
     /// The next object of the pass.

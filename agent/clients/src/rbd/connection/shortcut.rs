@@ -35,13 +35,15 @@ async fn run(rbd: Vec<String>, request: Request, call: Call, permit: Permit) -> 
     let connection = CONNECTIONS.of(&Cli::of_rbd(&rbd, call.within));
     match timeout_at(deadline, connection.change(request, &call.name, &permit)).await {
         Ok(Some(ended)) => ended,
-        Ok(None) if permit.to_begin().is_zero() => Err(CallError::NotStarted {
-            name: call.name,
-            source: std::io::Error::other("the lease must be read again"),
-        }),
+        // The connection may have made the change before it failed, so the result is unknown.
+        Ok(None) if permit.to_begin().is_zero() => Err(CallError::Lost { name: call.name, source: permit_has_ended() }),
         Ok(None) => process::run(Call { within: deadline.saturating_duration_since(Instant::now()), ..call }).await,
         Err(_) => Err(CallError::Silent { name: call.name, within: call.within }),
     }
+}
+
+fn permit_has_ended() -> std::io::Error {
+    std::io::Error::other("the lease must be read again")
 }
 
 impl Connection {
@@ -51,7 +53,7 @@ impl Connection {
         let _turn = timeout(TURN_WITHIN.min(permit.to_begin() / 2), self.changing.lock()).await.ok()?;
         // The process may have stalled while it waited (S1).
         if permit.to_begin().is_zero() {
-            return None;
+            return Some(Err(CallError::NotStarted { name: name.into(), source: permit_has_ended() }));
         }
         // The connection lives while this sender does.
         let questions = Some(locked(&self.state)).filter(|state| state.overdue == 0)?.questions.clone()?;
