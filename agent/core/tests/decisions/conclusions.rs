@@ -65,6 +65,23 @@ fn without_a_probe_that_uploads_a_sync_in_the_pod_decides() {
 }
 
 #[test]
+fn only_a_snapshot_that_was_taken_after_ceph_fell_silent_shows_that_it_works() {
+    for (taken_after_ms, is_down) in [(-10_000, true), (10_000, false)] {
+        let mut world = World::healthy(policy());
+        let taken_ms = world.now.wall_ms + taken_after_ms;
+        (world.sees.ceph, world.advancing) = (SILENT, false);
+        world.run(90);
+
+        let image =
+            ImageFacts { newest_complete: Some(world.newest + 1), source_time_ms: Some(taken_ms), ..world.image() };
+        let facts = MirrorFacts { images: vec![image] };
+        world.event(Event::MirrorRead { pair: PAIR, probe: 3, started_ms: world.now.boot_ms, facts });
+
+        assert_eq!(holds(&world, Statement::CephDown), Some(is_down));
+    }
+}
+
+#[test]
 fn after_a_cut_link_only_storage_that_hangs_shows_that_ceph_is_down() {
     let mut world = with_uploads();
     world.sees.ceph = SILENT;

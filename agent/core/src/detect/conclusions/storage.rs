@@ -170,13 +170,21 @@ fn writes_through_ceph<'p>(pair: &'p Facts<'_>) -> Vec<Sign<'p>> {
     let uploads = uploads.map(|(probe, signal)| (Fact::UploadStored(&probe.name), signal.last_up_ms.filter(is_late)));
     let others = [
         (Fact::VolumeSynced, pair.watch.health.synced_ms.filter(|at_ms| *at_ms >= fell_ms)),
-        (Fact::SnapshotArrived, pair.watch.seen.advance_ms.filter(is_late)),
+        (Fact::SnapshotArrived, pair.watch.seen.advance_ms.filter(|at| is_late(at) && !is_copy_older(pair, fell_ms))),
     ];
     let mut writes = Vec::from_iter(uploads.chain(others).filter_map(|(fact, at_ms)| Some(sign(pair, fact, at_ms?))));
     // The alert outlives a restart, and the readings do not.
     let alert = pair.durable.alert(Problem::StorageLink).filter(|_| writes.is_empty());
     writes.extend(alert.map(|alert| stored_sign(pair, Fact::LinkAlerted, alert.since_wall_ms)));
     writes
+}
+
+/// Whether each copy at this site is known to be from before `at_ms`. A snapshot can be noticed long after it was taken: after a gap in
+/// the readings, or when a reload restarts the filter of a hook's rounded ages. It then shows nothing about Ceph since.
+fn is_copy_older(pair: &Facts<'_>, at_ms: u64) -> bool {
+    let wall_ms = pair.now.wall_ms.saturating_sub_unsigned(millis(pair.now.since(at_ms)));
+    let mut images = pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+    images.all(|image| image.syncing.is_none() && image.source_time_ms.is_some_and(|taken_ms| taken_ms < wall_ms))
 }
 
 /// Whether the storage was seen to hang after Ceph fell silent.
