@@ -50,11 +50,12 @@ impl Connection {
     /// `None` if the program may succeed where the connection has not. The program then meets what a repeated step would.
     async fn change(&self, request: Request, name: &str, permit: &Permit) -> Option<Result<Answer, CallError>> {
         // The other half is left for the start of the program.
-        let _turn = timeout(TURN_WITHIN.min(permit.to_begin() / 2), self.changing.lock()).await.ok()?;
+        let turn = timeout(TURN_WITHIN.min(permit.to_begin() / 2), self.changing.lock()).await;
         // The process may have stalled while it waited (S1).
         if permit.to_begin().is_zero() {
             return Some(Err(CallError::NotStarted { name: name.into(), source: permit_has_ended() }));
         }
+        let _turn = turn.ok()?;
         // The connection lives while this sender does.
         let questions = Some(locked(&self.state)).filter(|state| state.overdue == 0)?.questions.clone()?;
         let (reply, replied) = oneshot::channel();

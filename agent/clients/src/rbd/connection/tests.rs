@@ -166,6 +166,24 @@ async fn a_snapshot_whose_permit_ends_while_it_waits_for_its_turn_is_not_taken()
     assert!(matches!(snapshot.await, Err(crate::process::CallError::NotStarted { .. })));
 }
 
+#[tokio::test]
+async fn a_snapshot_whose_connection_fails_after_the_end_of_its_permit_has_an_unknown_result() {
+    let site = Site::connected(&WAITS.replace(r#""out":"null""#, r#""error":108"#), "exit 0").await;
+    let permit = crate::permit::Permit::until(Instant::now() + WITHIN).begun_within(WITHIN / 4);
+    let (snapshot, _) = site.cli(WITHIN).take_snapshot("rbd/data@point").supervised(permit).unwrap();
+    let fail_late = async {
+        until(|| site.folder.path().join("pid").exists()).await;
+        tokio::time::pause();
+        tokio::time::advance(WITHIN / 3).await;
+        tokio::time::resume();
+        std::fs::write(site.folder.path().join("go"), "").unwrap();
+    };
+
+    let (ended, ()) = tokio::join!(snapshot, fail_late);
+
+    assert!(matches!(ended, Err(crate::process::CallError::Lost { .. })));
+}
+
 struct Site {
     rbd: Vec<String>,
     folder: tempfile::TempDir,
