@@ -34,7 +34,7 @@ impl Origin {
     }
 }
 
-/// Marks `clone` if its `point` is known to differ by now. The comparison can find that at any time between the clone and the return.
+/// Marks `clone` if its `point` is known to differ by now. The comparison may have found that after the clone was made.
 pub(crate) async fn mark_if_differing(
     ctx: &Context,
     clone: &ImageName,

@@ -1,5 +1,5 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
-//! stopped. It changes nothing at either site. Start reading at [`run`].
+//! stopped. It changes nothing, except that the step marks a clone whose recovery point differs. Start reading at [`run`].
 
 use serde_json::{Value, json};
 use tokio::time::Instant;
