@@ -19,16 +19,15 @@ pub(crate) mod survey;
 
 use understudy_clients::rbd::Cli;
 use understudy_config::{Rbd, Storage};
-use understudy_core::note::COPY_UPLOADS;
+use understudy_core::note::{COPY_UPLOADS, HERE};
 use understudy_core::{ImageName, Note, Step};
 
 use crate::clones::origin::Origin;
 use crate::nexus::late_uploads::Carry;
 use crate::{Context, StepError};
 
-/// Notes of `survey`: the image that Nexus uses at the active site, and the one that it used here.
+/// A note of `survey`: the image that Nexus uses at the active site.
 const THERE: Note<ImageName> = Note::image("there");
-const HERE: Note<ImageName> = Note::image("here");
 
 fn image_there(ctx: &Context) -> Result<ImageName, StepError> {
     ctx.noted_by(Step::Survey, THERE)?

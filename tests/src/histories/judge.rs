@@ -129,7 +129,8 @@ pub struct Judge {
 impl Judge {
     /// Takes note of the consent in a command that the daemon has accepted. `pair` is what the operator had read.
     pub fn accepted(&mut self, command: &OperatorCommand, pair: &PairView, routed: Side) {
-        self.has_kept_image |= matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { .. });
+        self.has_kept_image |=
+            matches!(command, OperatorCommand::Declare { .. } | OperatorCommand::Reprotect { set_aside: Some(_), .. });
         let before = |loss| self.before(loss);
         let (is_failover, from, until) = match command {
             OperatorCommand::Approve { .. } => match pair.request.as_ref().map(|request| request.bound) {

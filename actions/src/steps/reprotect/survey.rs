@@ -86,10 +86,15 @@ pub(crate) async fn run(
 
 /// A preparation gives way to this run, and leaves its clone behind the PVC. That clone has no data of its own.
 async fn remove_preparation(ctx: &Context) -> Result<(), StepError> {
-    if ctx.input.outstanding.leftover_for(&ctx.input.run).is_some_and(|left| left.state == CloneState::Prepared)
-        && let Some(clone) = serving::at_claim(ctx).await?
-        && serving::usage(ctx, &clone).await? == CloneUsage::Prepared
-    {
+    if ctx.input.outstanding.leftover_for(&ctx.input.run).is_none_or(|left| left.state != CloneState::Prepared) {
+        return Ok(());
+    }
+    let is_unused = match serving::at_claim(ctx).await? {
+        Some(clone) => serving::usage(ctx, &clone).await? == CloneUsage::Prepared,
+        // An interrupted attempt may have removed the PVC, and not yet the image.
+        None => image_at(&ctx.input.images, ctx.standby()?, &ctx.bundle()?).await?.is_none(),
+    };
+    if is_unused {
         Box::pin(removal::leftover(ctx)).await?;
     }
     Ok(())

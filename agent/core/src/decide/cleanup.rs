@@ -56,7 +56,9 @@ pub(crate) fn yield_to_outage(effects: &mut Effects<'_>, memory: &mut RunState) 
             overrule_run(effects, memory, Actor::Daemon, why);
             effects.page(PageKind::Warning, message);
         }
-        Phase::Forward if run.kind.is_restore() || !run.is_over(Step::LastPoint) => memory.stop(effects, &why),
+        Phase::Forward if run.kind.is_restore() || run.kind == RunKind::Reprotect || !run.is_over(Step::LastPoint) => {
+            memory.stop(effects, &why);
+        }
         Phase::Forward if run.kind.is_return() && effects.durable.role == Role::AtRemote && is_held_up(run) => {
             let pair = effects.name();
             let id = run.id.clone();

@@ -131,6 +131,8 @@ pub const PROMOTED_ELSEWHERE: Note<u32> = Note::text("at-other-replica");
 pub const NEEDS_DATA: Note<bool> = Note::text("needs-data");
 /// Of `survey`: the local image that an operator allows the run to take out of use.
 pub const SET_ASIDE: Note<ImageName> = Note::image("set-aside");
+/// Of `survey`: the image that Nexus used at this site. Without it, `reprotect` deletes nothing and sets nothing aside.
+pub const HERE: Note<ImageName> = Note::image("here");
 /// Of `survey`: an operator has declared this site active, whatever the route says. A return may then fence the other site.
 pub const ROUTE_IGNORED: Note<bool> = Note::text("route-ignored");
 /// Of `survey`: an operator asks `carry` to copy the old site's uploads, although the failover has used an older recovery point.

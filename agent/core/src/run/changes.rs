@@ -1,6 +1,6 @@
 //! What a cancelled run leaves changed. Its alert, its last notice, the advice and the report all take their words from here (L5).
 
-use crate::model::note::{CHECKED, DELETED, KEPT, MADE_BY, MARKED};
+use crate::model::note::{CHECKED, DELETED, HERE, KEPT, MADE_BY, MARKED};
 use crate::model::{Notes, Run, RunKind, Site, SiteNames, Step, StepStatus};
 
 impl Run {
@@ -10,6 +10,9 @@ impl Run {
         let (here, there) = (sites.name(Site::Local, active), sites.name(Site::Remote, active));
         match self.kind {
             RunKind::Return => self.changes_of_return(here, there),
+            RunKind::Reprotect if !Notes::of(&self.notes).has(Step::Survey, &HERE) => self
+                .was_begun(Step::Copy)
+                .then(|| format!("Any mirroring that it has enabled at {there} stays. It has deleted no data")),
             RunKind::Reprotect if self.was_begun(Step::Copy) => {
                 Some(format!("Nexus at {here} stays deleted with its PVC, and its image stays set aside"))
             }
