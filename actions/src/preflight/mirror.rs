@@ -2,24 +2,17 @@
 //!
 //! Start reading at [`all`].
 
-use std::time::Duration;
-
-use jiff::civil::DateTime;
-use jiff::tz::Offset;
-use understudy_clients::clock;
 use understudy_clients::rbd::mirroring::{Peer, default_interval, parts};
 use understudy_clients::rbd_output::{Snapshot, mirrored_by_snapshots};
 use understudy_config::{CheckResult, Span};
 use understudy_core::ImageName;
 
 use crate::rbd::claims;
+use crate::rbd::mirror::{NO_STATUS, REPORTED_WITHIN, is_within};
 use crate::{ReadContext, Site, StepError};
 
 pub(super) const DIRECTION: &str = "mirror direction";
 pub(super) const SCHEDULE: &str = "mirror schedule";
-
-/// rbd-mirror looks for new images every 30 s, and writes their status as often. A small copy is complete before that.
-const REPORTED_WITHIN: Duration = Duration::from_secs(90);
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let mut results = Vec::new();
@@ -72,7 +65,7 @@ async fn receives(
     }
     let is_down = !status.state.starts_with("up+");
     let fault = fault_of_peers(&peers, parts(image)[0]);
-    if fault.is_none() && is_new && status.state == "down+unknown" {
+    if fault.is_none() && is_new && status.state == NO_STATUS {
         return Ok(CheckResult::skipped(format!(
             "the copy of {image} is new, and Ceph at {name} has no status of it yet"
         )));
@@ -117,15 +110,12 @@ async fn scheduled(site: &Site<'_>, image: &ImageName) -> Result<CheckResult, St
     })
 }
 
-fn is_within(created: Option<DateTime>, age: Duration) -> bool {
-    let created = created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
-    created.is_some_and(|created| clock::timestamp().duration_since(created).unsigned_abs() < age)
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+    use std::time::Duration;
 
+    use understudy_clients::clock;
     use understudy_config::{Severity, Storage};
     use understudy_core::SiteNames;
 

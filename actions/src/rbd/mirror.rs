@@ -9,6 +9,9 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
+use understudy_clients::clock;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, complete, held_for_the_peer, newest_copied};
 use understudy_core::{ImageName, mirror_has_room};
@@ -20,6 +23,12 @@ use crate::{Gatekeeper, Site, StepError};
 
 /// A mirror that has copied this many snapshots during a wait, and still has no room, is no faster than its schedule.
 const MAX_COPIES: usize = 20;
+
+/// rbd-mirror looks for new images every 30 s, and writes their status as often. A small copy is complete before that.
+pub(crate) const REPORTED_WITHIN: Duration = Duration::from_secs(90);
+
+/// The state of an image on which no rbd-mirror has reported.
+pub(crate) const NO_STATUS: &str = "down+unknown";
 
 /// An image at the site where it is primary, and its copy.
 #[derive(Clone, Copy)]
@@ -41,7 +50,12 @@ pub(crate) struct Room<'a> {
 /// Refuses if no rbd-mirror at `copy` reports on the images of the pair. A wait for the mirror would then not end by itself.
 pub(crate) async fn check_running(copy: &Site<'_>) -> Result<(), StepError> {
     for image in images_of(copy.ctx) {
-        let (status, _) = copy.rbd()?.status(&image).await?;
+        let cli = copy.rbd()?;
+        let (status, _) = cli.status(&image).await?;
+        // rbd-mirror has just created this copy, so it runs.
+        if status.state == NO_STATUS && is_within(cli.info(&image).await?.created, REPORTED_WITHIN) {
+            continue;
+        }
         if status.state.starts_with("down+") {
             let (site, state) = (copy.name(), &status.state);
             return Err(StepError::permanent(format!(
@@ -50,6 +64,12 @@ pub(crate) async fn check_running(copy: &Site<'_>) -> Result<(), StepError> {
         }
     }
     Ok(())
+}
+
+/// Whether an image or a snapshot was `created` less than `age` ago.
+pub(crate) fn is_within(created: Option<DateTime>, age: Duration) -> bool {
+    let created = created.and_then(|created| Offset::UTC.to_timestamp(created).ok());
+    created.is_some_and(|created| clock::timestamp().duration_since(created).unsigned_abs() < age)
 }
 
 impl<'a> Mirror<'a> {

@@ -78,3 +78,23 @@ fn held(id: u64) -> Value {
     let namespace = json!({ "type": "mirror", "state": "primary", "complete": true, "mirror_peer_uuids": ["p"] });
     json!({ "id": id, "name": ".mirror.primary", "namespace": namespace })
 }
+
+#[tokio::test]
+async fn a_copy_without_a_status_shows_a_stopped_mirror_unless_it_is_new() {
+    for (state, age_s, is_running) in [(NO_STATUS, 0, true), (NO_STATUS, 600, false), ("down+stopped", 0, false)] {
+        let site = Site::with(&["rbd/data"]);
+        let status = json!({ "state": state, "description": "" });
+        site.break_call("mirror image status", &format!("echo '{status}'; exit 0"));
+        let mut info: Value = serde_json::from_str(&crate::testing_rbd::info(false, false)).unwrap();
+        let created = clock::timestamp() - Duration::from_secs(age_s);
+        info["create_timestamp"] = created.strftime("%a %b %e %H:%M:%S %Y").to_string().into();
+        site.write("rbd/data/info", &info.to_string());
+        let mut pair = crate::testing::pair("");
+        pair.storage = understudy_config::Storage::Rbd(site.settings(""));
+        let ctx = crate::ReadContext::new(pair.into(), understudy_core::SiteNames::default());
+
+        let checked = check_running(&ctx.local()).await;
+
+        assert_eq!(checked.is_ok(), is_running, "{state}: {checked:?}");
+    }
+}
