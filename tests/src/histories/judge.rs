@@ -35,7 +35,7 @@ use understudy_fakes::site::World;
 use self::alerts::Truth;
 use super::history::STORAGE_LINK;
 use super::machine::{Host, now, simulated, time_at};
-use super::sites::{NEIGHBOUR, RPO_MAX, Sites, is_of_job};
+use super::sites::{MOVED_IMAGE, NEIGHBOUR, RPO_MAX, Sites, is_of_job};
 use super::uploads::{Consent, Uploads};
 
 /// Probes, readings and the checks of pools take up to this long to notice a change.
@@ -555,7 +555,7 @@ impl Judge {
         let left: Vec<_> =
             world.b.kube.objects().iter().filter(is_left).map(|object| object["kind"].to_string()).collect();
         ensure!(left.is_empty(), "left over: {left:?} at sh");
-        let is_left = |name: &String| *name != image && !name.contains(NEIGHBOUR);
+        let is_left = |name: &String| *name != image && name != MOVED_IMAGE && !name.contains(NEIGHBOUR);
         let left: Vec<_> = world.ceph.image_names(Side::B).into_iter().filter(is_left).collect();
         ensure!(left.is_empty(), "left over: {left:?} in the pool at sh");
         Ok(())

@@ -30,6 +30,7 @@ pub use self::neighbour::NEIGHBOUR;
 use self::neighbour::Neighbour;
 use self::other_work::OtherWork;
 pub(super) use self::other_work::is_of_job;
+pub use self::storage::MOVED_IMAGE;
 use self::witness::Witness;
 use super::history::{History, MOVES, OTHER_STORAGE, STORAGE_LINK};
 use super::machine::simulated;

@@ -66,6 +66,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if !ctx.uses_clone() {
         schedule::ensure(ctx, &remote, &there, None).await?;
     }
+    // The daemon does not follow a cancelled run to the new image, so its next start must not either.
+    ctx.gate.check_cancelled().await?;
     let written = images_in_use::write(&ctx.state, &ctx.pair, std::slice::from_ref(&there));
     written.map_err(|error| StepError::NotNoted(format!("the image in use: {error}")))?;
     let site = ctx.standby_site();
@@ -110,6 +112,8 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
             )));
         }
         ctx.gate.progress(message);
+        // A failover waits for the end of this step.
+        ctx.gate.check_cancelled().await?;
         if !poller.next().await {
             return Err(StepError::transient(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
         }

@@ -13,13 +13,12 @@ use crate::model::{
 };
 use crate::run::RunState;
 
-/// Why a drill or an inspection ends although the active site is up.
+/// Why a drill, an inspection or a reprotect ends although the active site is up.
 const FAILOVER_OFFERED: &str = "users are not served, and a failover is offered";
 
 /// Ends the open run if a failover is needed or offered, and the run only waits for that site or for a step that has failed.
 pub(crate) fn yield_to_outage(effects: &mut Effects<'_>, memory: &mut RunState) {
-    let yields =
-        |run: &Run| run.kind.is_isolated() && run.phase == Phase::Forward && !was_begun_in_outage(effects.durable, run);
+    let yields = |run: &Run| run.phase == Phase::Forward && !was_begun_in_outage(effects.durable, run);
     if effects.durable.open_run().is_some_and(|run| yields(run) && is_in_way_of_failover(effects, run)) {
         memory.stop(effects, FAILOVER_OFFERED);
     }
@@ -78,10 +77,10 @@ pub(crate) fn yield_to_outage(effects: &mut Effects<'_>, memory: &mut RunState) 
     }
 }
 
-/// Whether `run` only tries or removes a Nexus at this site, and the advice would offer a failover without that run.
+/// Whether `run` only tries or removes a Nexus at this site, or makes it a standby, and the advice would offer a failover without that run.
 fn is_in_way_of_failover(pair: &Facts<'_>, run: &Run) -> bool {
     let is_trial = run.kind.is_isolated() || run.is_preparing() && run.phase != Phase::Forward;
-    is_trial && would_failover_be_offered(pair)
+    (is_trial || run.kind == RunKind::Reprotect) && would_failover_be_offered(pair)
 }
 
 /// Whether an operator has started `run` in the open outage, to try a recovery point before a failover or a restore. The advice

@@ -16,7 +16,7 @@ const API_VERSION: &str = "replication.storage.openshift.io/v1alpha1";
 const CLASS: &str = "replication";
 const LEASE: &str = "csi-addons";
 
-const MOVED_IMAGE: &str = "csi-vol-moved";
+pub const MOVED_IMAGE: &str = "csi-vol-moved";
 const MOVED_VOLUME: &str = "pvc-moved";
 
 impl Sites {
