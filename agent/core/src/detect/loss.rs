@@ -23,6 +23,7 @@ impl Facts<'_> {
         }
         match self.run_kind().is_takeover() {
             true => bound_of_clone(self, &self.cloned_points()),
+            false if self.is_image_unused() => LossBound::Infinite,
             false => bound_of(self, &self.promoted_points(), millis(self.rules.writeback_window)),
         }
     }
@@ -91,7 +92,7 @@ impl Facts<'_> {
     /// Why the data of a run of `kind` may lack more than its age suggests. No step of the run would find that out.
     pub(crate) fn why_age_misleads(&self, kind: RunKind) -> Option<String> {
         let misleads = match kind.is_failover() {
-            true => self.differing_images().next().is_some(),
+            true => self.differing_images().next().is_some() || self.is_image_unused(),
             false => may_clone_lack_more(self, &self.cloned_points()),
         };
         let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
@@ -120,6 +121,9 @@ impl Facts<'_> {
             return Some(format!(
                 "the copy of {image} at {here} lacks data of {there} (docs/on-call.md, \"A copy that differs\")"
             ));
+        }
+        if self.is_image_unused() {
+            return self.why_unprotected();
         }
         let not_read = || Some(format!("the images at {here} were not read yet"));
         let Some((_, facts)) = &self.watch.seen.mirror else { return not_read() };

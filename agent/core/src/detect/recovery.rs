@@ -61,7 +61,7 @@ impl Facts<'_> {
     /// chosen only if the clone would need approval too.
     pub(super) fn does_promotion_lose_less(&self) -> bool {
         let (Some(clone), Some((_, facts))) = (&self.rules.plan.clone, &self.watch.seen.mirror) else { return false };
-        if self.chosen_point().is_some() || self.is_copy_marked() {
+        if self.chosen_point().is_some() || self.is_copy_marked() || self.is_image_unused() {
             return false;
         }
         // If the image has recovery points, Ceph 16 crashes on a forced promotion in the middle of a copy.

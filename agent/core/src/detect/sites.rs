@@ -136,6 +136,11 @@ impl Facts<'_> {
             .filter(|volume| volume.is_unprotected() && self.durable.role != Role::AtLocal)
     }
 
+    /// Whether Nexus uses another volume. Ceph's schedule still takes snapshots of the mirrored image, and they hold no new uploads.
+    pub(super) fn is_image_unused(&self) -> bool {
+        matches!(self.unprotected_volume(), Some(VolumeState::Other { .. }))
+    }
+
     /// An image that is primary at this site, by the reading of the sites or else by the probe of the mirror.
     pub fn promoted_image(&self) -> Option<&ImageName> {
         if let Some(mut roles) = self.roles(Site::Local) {

@@ -367,8 +367,10 @@ impl DurablePair {
         // A site that is down cannot be read again, so the mark stays known until it can.
         let is_still_marked = matches!(self.volumes.remote, VolumeState::Overwritten { .. })
             && self.run.as_ref().is_some_and(|run| run.kind.is_restore() && !run.is_done(Step::Overwrite));
-        if matches!(data, Some(DataEffect::CopyBack | DataEffect::NewMirror | DataEffect::Restore)) && !is_still_marked
-        {
+        // For the same reason it stays known that Nexus uses another image, unless the pair has that image now.
+        let has_new_image =
+            data == Some(DataEffect::NewMirror) && self.run.as_ref().is_some_and(|run| run.is_done(Step::Copy));
+        if has_new_image || matches!(data, Some(DataEffect::CopyBack | DataEffect::Restore)) && !is_still_marked {
             (self.volumes.remote, self.volumes.examined) = (VolumeState::Unknown, None);
         }
     }
