@@ -43,6 +43,15 @@ pub trait Gatekeeper: Send + Sync {
         Box::pin(async { self.permit().await.map(drop) })
     }
 
+    /// Like [`Gatekeeper::check_cancelled`], but does not read the lease. A wait of hours calls this, so that a short outage of the API
+    /// server does not end it.
+    ///
+    /// # Errors
+    /// [`StepError::NoLease`] if this attempt was cancelled.
+    fn check_cancelled_locally(&self) -> Result<(), StepError> {
+        Ok(())
+    }
+
     /// Writes `key = value` into the journal; it is on disk when this returns. Later attempts find it in
     /// [`StepInput::notes`].
     ///

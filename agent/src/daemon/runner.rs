@@ -299,6 +299,10 @@ impl Gatekeeper for StepGate {
         })
     }
 
+    fn check_cancelled_locally(&self) -> Result<(), StepError> {
+        self.is_open()
+    }
+
     fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
             let noted =
@@ -352,10 +356,12 @@ mod tests {
             let mut runner = runner();
             let gate = gate(&mut runner, &run, step);
             assert!(gate.permit().await.is_ok());
+            assert!(gate.check_cancelled_locally().is_ok());
 
             runner.see(&record);
 
             assert!(gate.permit().await.is_err(), "{record:?}");
+            assert!(gate.check_cancelled_locally().is_err(), "{record:?}");
         }
     }
 

@@ -232,7 +232,7 @@ impl Judge {
     }
 
     /// A takeover releases the point that was named, and a return keeps its clone until sh has a point with all of its data (X8).
-    fn check_points(&mut self, record: &Record, world: &World) -> anyhow::Result<()> {
+    fn check_points(&mut self, record: &Record, sites: &Sites) -> anyhow::Result<()> {
         match record {
             Record::Noted { step: Step::Clone | Step::HandOver, key, value, .. } if key == "point" => {
                 self.point = RecoveryPoint::named(value);
@@ -245,7 +245,7 @@ impl Judge {
             Record::Outcome { step: Step::Replicate, result: StepResult::Done { .. }, .. } => {
                 let has_it =
                     |copy: &Image| copy.snaps.iter().any(|snap| RecoveryPoint::named(&snap.name) >= self.point);
-                let found = world.ceph.inspect(Side::B, &world.plan.image(), has_it);
+                let found = sites.world().ceph.inspect(Side::B, &sites.image(), has_it);
                 ensure!(found != Some(false), "wrong point: sh has none from after the hand-over");
             }
             _ => {}
@@ -261,7 +261,7 @@ impl Judge {
 
     /// Follows the runs.
     pub fn read(&mut self, record: &Record, sites: &Sites, hosts: &RefCell<Vec<Host>>) {
-        let checked = self.check_points(record, sites.world());
+        let checked = self.check_points(record, sites);
         let checked = checked.and_then(|()| self.peace.check_record(record));
         let checked = checked.and_then(|()| self.stop.check(record, self.run.as_ref()));
         let checked = checked.and_then(|()| self.asked.check(record, self.run.as_ref()));

@@ -113,7 +113,7 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
         }
         ctx.gate.progress(message);
         // A failover waits for the end of this step.
-        ctx.gate.check_cancelled().await?;
+        ctx.gate.check_cancelled_locally()?;
         if !poller.next().await {
             return Err(StepError::transient(format!("the copy of {image} has made no progress for {STALL_LIMIT:?}")));
         }
