@@ -120,9 +120,16 @@ lost_beyond() { # FILE BOUND
 snapshot_since() { recorded ".record == \"source_time\" and .image == \"rbd/$image\" and .time_ms > $1 * 1000"; } # EPOCH-SECONDS
 asked() { records '.record == "requested"' | tail -n 1 | jq -r .request.id; } # the newest request
 running() { records '.record == "run_started"' | tail -n 1 | jq -r .run.id; } # the newest run
+# Both sites share the processors with the daemon, so the start of Nexus can make it miss a self-check. It then withdraws its
+# approval request, and asks again after the hold-down.
+is_request_void_after_stall() {
+  records '.record == "requested" or .record == "voided" or .record == "verdict" and .to == "Blind"' |
+    jq -se '.[-2:] | .[1].record == "voided" and (.[0].cause // "" | contains("Unknown(late)"))' >/dev/null
+}
 # Types the command that `status` offers.
 approve_as_shown() {
   local words
+  if is_request_void_after_stall; then pause=0.5 wait_until 120 seen .request; fi
   read -ra words < <(seen .protection.next | jq -r .)
   [ "${words[1]:-}" = approve ] && understudy_ "${words[@]:1}" --wait
 }
