@@ -6,10 +6,10 @@
 use super::offered::would_failover_be_offered;
 use super::sites::overrule_run;
 use crate::detect::conclusions::data::{is_new_volume_unread, volume_deleted};
+use crate::detect::conclusions::users::first_failure;
 use crate::detect::{Effects, Facts};
 use crate::model::{
-    Actor, DurablePair, Ending, PageKind, Phase, Problem, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict,
-    VolumeState,
+    Actor, Ending, PageKind, Phase, Problem, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict, VolumeState,
 };
 use crate::run::RunState;
 
@@ -18,7 +18,7 @@ const FAILOVER_OFFERED: &str = "users are not served, and a failover is offered"
 
 /// Ends the open run if a failover is needed or offered, and the run only waits for that site or for a step that has failed.
 pub(crate) fn yield_to_outage(effects: &mut Effects<'_>, memory: &mut RunState) {
-    let yields = |run: &Run| run.phase == Phase::Forward && !was_begun_in_outage(effects.durable, run);
+    let yields = |run: &Run| run.phase == Phase::Forward && !was_begun_in_outage(effects, run);
     if effects.durable.open_run().is_some_and(|run| yields(run) && is_in_way_of_failover(effects, run)) {
         memory.stop(effects, FAILOVER_OFFERED);
     }
@@ -84,9 +84,11 @@ fn is_in_way_of_failover(pair: &Facts<'_>, run: &Run) -> bool {
 }
 
 /// Whether an operator has started `run` in the open outage, to try a recovery point before a failover or a restore. The advice
-/// then says how to end that run.
-fn was_begun_in_outage(durable: &DurablePair, run: &Run) -> bool {
-    durable.alert(Problem::Outage).is_some_and(|alert| run.started.wall_ms > alert.since_wall_ms)
+/// then says how to end that run. A failover can be offered before the outage has its alert, such as for a deleted volume.
+fn was_begun_in_outage(pair: &Facts<'_>, run: &Run) -> bool {
+    let alerted = pair.durable.alert(Problem::Outage).map(|alert| alert.since_wall_ms);
+    let since_wall_ms = alerted.or_else(|| first_failure(pair).map(|first| first.wall_ms));
+    since_wall_ms.is_some_and(|since| run.started.wall_ms > since)
 }
 
 fn skip_undo(pair: &mut Effects<'_>, why: String) {
