@@ -133,7 +133,9 @@ impl Sites {
         ceph.change(Side::B, |cluster| {
             let (peer, image) = (cluster.peer_uuid.clone(), cluster.images.get_mut(name)?);
             image.stop_copying();
-            image.promote(&peer, image.rollback(), true);
+            // This storage returns to its last complete sync. Ceph would go back one more, which is why it needs `rbd`.
+            let last_sync = image.newest().filter(|_| image.mid_sync()).map(|(snap, _)| snap.content.clone());
+            image.promote(&peer, last_sync, true);
             Some(())
         })?;
         let generation = &asked["metadata"]["generation"];
