@@ -80,6 +80,8 @@ cleanup_delete() {
   expect "the daily task is due soon" task_call update "$(cleanup_task "[. + { timeZoneOffset: \"+00:00\", cronExpression: \"$(<"$builds/cron")\" }]")"
   # It has run at the start, if the data of the lab is from an earlier day.
   cleanup_task '[.lastRun]' >"$builds/last-run"
+  # So many uploads can delay the probes on two cores, and `pin now` needs a recent reading of Ceph.
+  soon 60 "every probe is up" is_protected
   expect "the present is pinned" understudy_ pin now --reason "before the clean-up"
   seen '.history.points[] | select(.pinned) | "understudy-point-\(.point)"' | jq -r . >"$builds/point"
   slowly 400 "the task has run" cleanup_task "[.lastRun] != $(<"$builds/last-run") and (.lastRunResult | startswith(\"Ok\"))"
