@@ -80,7 +80,12 @@ pub(crate) fn yield_to_outage(effects: &mut Effects<'_>, memory: &mut RunState) 
 /// Whether `run` only tries or removes a Nexus at this site, or makes it a standby, and the advice would offer a failover without that run.
 fn is_in_way_of_failover(pair: &Facts<'_>, run: &Run) -> bool {
     let is_trial = run.kind.is_isolated() || run.is_preparing() && run.phase != Phase::Forward;
-    (is_trial || run.kind == RunKind::Reprotect) && would_failover_be_offered(pair)
+    (is_trial || run.kind == RunKind::Reprotect && has_outlasted_hold_down(pair)) && would_failover_be_offered(pair)
+}
+
+/// A reprotect copies for hours and puts load on Ceph, so a short hang must not cancel it.
+fn has_outlasted_hold_down(pair: &Facts<'_>) -> bool {
+    first_failure(pair).is_none_or(|first| pair.now.since(first.boot_ms) >= pair.rules.hold_down)
 }
 
 /// Whether an operator has started `run` in the open outage, to try a recovery point before a failover or a restore. The advice

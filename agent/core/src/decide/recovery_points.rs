@@ -164,7 +164,12 @@ pub(super) fn refuse_use_point(pair: &Facts<'_>, point: RecoveryPoint) -> Result
     }
     match pair.durable.moving_run() {
         Some(run) => Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id))),
-        None => Ok(()),
+        None => match pair.why_no_older_point() {
+            Some(why) => {
+                Err(Refusal::new(format!("{why}. `understudy status {name}` shows how to go on with that image")))
+            }
+            None => Ok(()),
+        },
     }
 }
 

@@ -86,7 +86,7 @@ impl FailureHistory {
     }
 }
 
-/// The inputs of alerts, apart from signals and durable state. No decision about a run depends on them.
+/// The inputs of alerts, apart from signals and durable state. No run is started on them.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct AlertInputs {
     /// Indexed like the probes in the policy.

@@ -32,9 +32,10 @@ impl Facts<'_> {
         (known.equal.contains(&point) || self.watch.history.equal.contains(&point)) && !known.differing.contains(&point)
     }
 
-    /// The older point that a failover uses, if one was chosen and it still exists.
+    /// The older point that a failover uses, if one was chosen, and it still exists and can be used.
     pub fn chosen_point(&self) -> Option<RecoveryPoint> {
-        self.durable.chosen.filter(|point| self.watch.seen.mirror.is_none() || self.listed_points().contains(point))
+        let exists = |point: &RecoveryPoint| self.watch.seen.mirror.is_none() || self.listed_points().contains(point);
+        self.durable.chosen.filter(|point| exists(point) && self.why_no_older_point().is_none())
     }
 
     /// The recovery point of a clone that is made now.

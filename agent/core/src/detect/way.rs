@@ -3,7 +3,7 @@
 //! Start reading at [`Facts::why_no_promotion`].
 
 use super::facts::Facts;
-use crate::model::{Phase, RecoveryPoint, Run, RunKind, Site, Step, note};
+use crate::model::{Phase, RecoveryPoint, Run, RunKind, Site, Step, VolumeState, note};
 
 impl Facts<'_> {
     /// Why the promotion is not offered, where it is the only way that is left. Only a forced failover then promotes.
@@ -44,7 +44,21 @@ impl Facts<'_> {
         self.point_to_clone().filter(|_| is_due)
     }
 
-    /// Why a failover does not use a clone of the newest recovery point, although the settings ask for that.
+    /// Why no recovery point can be chosen, if a promotion has left its PVC. A clone needs the name of that PVC, and no step deletes
+    /// it, because Nexus may have written to the image.
+    pub(crate) fn why_no_older_point(&self) -> Option<String> {
+        let (_, mirror) = self.watch.seen.mirror.as_ref()?;
+        let here = self.site(Site::Local);
+        (self.durable.volumes.local == VolumeState::Mirrored && mirror.images.iter().any(|image| image.primary)).then(
+            || {
+                format!(
+                    "no recovery point can be used: the image at {here} is already promoted, and has the PVC of Nexus"
+                )
+            },
+        )
+    }
+
+    /// Why a failover does not use the clone that the settings or an operator ask for.
     pub fn why_this_way(&self) -> Option<String> {
         if self.run_kind().is_failover() {
             return why_no_clone(self);
@@ -68,12 +82,16 @@ impl Facts<'_> {
 }
 
 fn why_no_clone(pair: &Facts<'_>) -> Option<String> {
-    pair.rules.plan.clone.as_ref()?;
+    if let Some(why) = pair.durable.chosen.and_then(|_| pair.why_no_older_point()) {
+        return Some(why);
+    }
     let here = pair.site(Site::Local);
-    if pair.durable.history.is_clone_refused {
+    // A pair that promotes tries a clone too, such as of a chosen point.
+    let usually_clones = pair.rules.plan.clone.is_some();
+    if usually_clones && pair.durable.history.is_clone_refused {
         return Some(format!("no second Nexus may be started at {here}"));
     }
-    if pair.durable.point.is_none() {
+    if usually_clones && pair.durable.point.is_none() {
         return Some(format!("{here} has no recovery point"));
     }
     let run = pair.failed_takeover()?;
