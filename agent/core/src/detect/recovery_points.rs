@@ -8,7 +8,7 @@ use super::effects::Effects;
 use super::facts::Facts;
 use crate::model::{
     Ending, History, HistoryReading, PageKind, Phase, PoolSpace, RECENT_MS, Record, RecoveryPoint, Role, Run, Site,
-    Verdict,
+    Verdict, VolumeState,
 };
 
 impl Facts<'_> {
@@ -36,6 +36,16 @@ impl Facts<'_> {
     pub fn chosen_point(&self) -> Option<RecoveryPoint> {
         let exists = |point: &RecoveryPoint| self.watch.seen.mirror.is_none() || self.listed_points().contains(point);
         self.durable.chosen.filter(|point| exists(point) && self.why_no_older_point().is_none())
+    }
+
+    /// Why no recovery point can be chosen, if a promotion may have left its PVC. A clone needs the name of that PVC, and no step
+    /// deletes it, because Nexus may have written to the image. The volume is unknown after each run, until the next reading.
+    pub(crate) fn why_no_older_point(&self) -> Option<String> {
+        let is_promoted = self.watch.seen.mirror.as_ref()?.1.images.iter().any(|image| image.primary);
+        let may_have_claim = matches!(self.durable.volumes.local, VolumeState::Mirrored | VolumeState::Unknown);
+        let here = self.site(Site::Local);
+        (is_promoted && may_have_claim)
+            .then(|| format!("no recovery point can be used: the image at {here} is already promoted"))
     }
 
     /// The recovery point of a clone that is made now.

@@ -3,7 +3,7 @@
 //! Start reading at [`Facts::why_no_promotion`].
 
 use super::facts::Facts;
-use crate::model::{Phase, RecoveryPoint, Run, RunKind, Site, Step, VolumeState, note};
+use crate::model::{Phase, RecoveryPoint, Run, RunKind, Site, Step, note};
 
 impl Facts<'_> {
     /// Why the promotion is not offered, where it is the only way that is left. Only a forced failover then promotes.
@@ -42,20 +42,6 @@ impl Facts<'_> {
     pub fn point_to_try_again(&self) -> Option<RecoveryPoint> {
         let is_due = self.why_no_promotion().is_some() && self.has_point_to_clone() && self.damaged_point().is_none();
         self.point_to_clone().filter(|_| is_due)
-    }
-
-    /// Why no recovery point can be chosen, if a promotion has left its PVC. A clone needs the name of that PVC, and no step deletes
-    /// it, because Nexus may have written to the image.
-    pub(crate) fn why_no_older_point(&self) -> Option<String> {
-        let (_, mirror) = self.watch.seen.mirror.as_ref()?;
-        let here = self.site(Site::Local);
-        (self.durable.volumes.local == VolumeState::Mirrored && mirror.images.iter().any(|image| image.primary)).then(
-            || {
-                format!(
-                    "no recovery point can be used: the image at {here} is already promoted, and has the PVC of Nexus"
-                )
-            },
-        )
     }
 
     /// Why a failover does not use the clone that the settings or an operator ask for.

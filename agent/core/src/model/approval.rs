@@ -103,7 +103,7 @@ pub struct Request {
     /// What the check of the prepared Nexus has doubted, or else what is known to become a doubt. An approval accepts each by its name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub doubts: Vec<Doubt>,
-    /// Why the failover does not use a clone of the newest recovery point, although the settings ask for that.
+    /// Why the failover does not use the clone that the settings or an operator ask for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why_this_way: Option<String>,
     /// That the volume was nearly full at about the time of the data, so that the standby's is too.
