@@ -117,9 +117,12 @@ type_next() { type_next_until 900 '.role.role == "at_b" and .run.phase.phase == 
 
 # Types each command that changes something.
 type_next_until() { # SECONDS FILTER
-  local deadline=$((SECONDS + $1)) words
+  local deadline=$((SECONDS + $1)) words reasons shown=''
   until silent seen "$2"; do
     [ $SECONDS -lt $deadline ] || failed "typing next has not led to $2"
+    reasons=$(seen '[.protection.reasons[].reason] | join(", ")') || true
+    [ "$reasons" = "$shown" ] || say "  the reasons in status: $reasons"
+    shown=$reasons
     read -ra words < <(understudy_ status | sed -n 's/^ *next: understudy //p'; echo)
     if [[ ${words[0]:-} == @(approve|retry|abandon|use-point|restore|failover|stay|reprotect|drill) ]]; then
       understudy_ status >&2 || true
