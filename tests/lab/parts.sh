@@ -56,6 +56,7 @@ browser_programs=(chromium chromedriver)
 programs=(patchelf fusermount jq openssl curl losetup unshare mkfs.ext4)
 
 say() { echo "parts: $*" >&2; }
+java_home() { "$here/machinery/nexus-lab.sh" java-home; }
 
 not_found() { # the first program of a list that is not there
   local p; for p in "$@"; do command -v "$p" >/dev/null 2>&1 || { echo "$p"; return 0; }; done; return 1; }
@@ -97,7 +98,7 @@ why_not() {
       elif [ "$(id -u)" != 0 ]; then echo "its namespaces need root"; fi ;;
     nexus)
       if [[ "$(cat "$nexus_dir/version.txt" 2>/dev/null)" != "$NEXUS "* ]]; then echo "not installed in $nexus_dir"
-      elif p=$(not_found java); then echo "no java"
+      elif ! java_home >/dev/null 2>&1; then echo "no Java 17"
       elif [ ! -d "$nexus_dir-seed" ]; then echo "no empty data directory beside $nexus_dir"; fi ;;
     providers)
       if p=$(not_found curl jq); then echo "no $p"
@@ -129,7 +130,7 @@ install() { # PART MISSING-PROGRAM PACKAGE...
 
 # Debian's own may be older than what fetches the version that a module needs.
 has_go() {
-  command -v go >/dev/null || { say "no go, which builds it: install Go 1.21 or newer, https://go.dev/doc/install"; return 1; }
+  command -v go >/dev/null || { say "no go, which builds it: install Go 1.27 or newer, https://go.dev/doc/install"; return 1; }
   # These programs mostly wait, so optimisation, inlining and debug information would only lengthen their build.
   GOFLAGS="$(go env GOFLAGS) '-gcflags=all=-N -l -dwarf=false'"; export GOFLAGS GOGC=400
 }
@@ -179,7 +180,8 @@ get() {
       if p=$(not_found socat nsenter ip curl); then install "$part" "$p" socat util-linux iproute2 curl || return 1; fi
       has_go && timeout 2700 "$here/installers/csi-parts.sh" "$csi_dir" "$CSI_ADDONS" "$PROVISIONER" "$ROOK" >&2 ;;
     nexus)
-      if p=$(not_found java jar mvn); then install "$part" "$p" openjdk-17-jdk-headless maven || return 1; fi
+      java_home >/dev/null 2>&1 || install "$part" "Java 17" openjdk-17-jdk-headless || return 1
+      if p=$(not_found mvn); then install "$part" "$p" maven || return 1; fi
       timeout 900 "$here/machinery/nexus-lab.sh" install "$nexus_dir" >&2 || return 1
       timeout 400 "$here/machinery/nexus-lab.sh" seed "$nexus_dir" >&2 ;;
     providers)
@@ -227,7 +229,7 @@ versions() {
   [ -n "$(why_not helm)" ] || echo "helm $HELM"
   [ -n "$(why_not browser)" ] || chromedriver --version
   [ -n "$(why_not csi)" ] || echo "csi-addons $CSI_ADDONS, external-provisioner $PROVISIONER, the types of Rook $ROOK"
-  [ -n "$(why_not nexus)" ] || { echo "Sonatype Nexus $NEXUS"; java -version 2>&1 | head -1; }
+  [ -n "$(why_not nexus)" ] || { echo "Sonatype Nexus $NEXUS"; "$(java_home)/bin/java" -version 2>&1 | head -1; }
 }
 
 mkdir -p "$cache"

@@ -33,7 +33,7 @@ for applet in $("$root/bin/busybox" --list | grep -vx busybox); do ln -s busybox
 [ ! -L "$root/bin/nc" ] || { echo "images: this BusyBox still has nc" >&2; exit 1; }
 archive pause '{"Entrypoint":["/bin/sleep","2147483647"]}'
 
-java=$(realpath "${JAVA_HOME:-$(dirname "$(realpath "$(command -v java)")")/..}")
+java=$("$(dirname "$0")/../machinery/nexus-lab.sh" java-home)
 mkdir -p "$root"/{opt/java,usr/bin,nexus-data}
 tar -C "$java" -ch --ignore-failed-read --exclude=src.zip --exclude=ct.sym bin/java lib conf 2>/dev/null | tar -C "$root/opt/java" -x
 cp -r "$nexus" "$root/opt/nexus"; cp -r "$nexus-seed" "$root/opt/seed"; chmod -R a+rX "$root/opt"

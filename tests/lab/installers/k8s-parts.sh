@@ -41,7 +41,7 @@ for p in kube-apiserver kube-controller-manager kube-scheduler kubectl kubelet k
 done
 
 mkdir "$work/etcd"; cd "$work/etcd"; t0=$SECONDS
-printf 'module lab.invalid/etcd\n\ngo 1.24\n' >go.mod
+printf 'module lab.invalid/etcd\n\ngo 1.27\n' >go.mod
 cat >main.go <<'GO'
 // The etcd server's documented entry point: its own main lives in a module that is not published as a library.
 package main
