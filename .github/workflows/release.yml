@@ -24,8 +24,8 @@ jobs:
             sed "s|](docs/|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/|g" >"$RUNNER_TEMP/notes.md"
       - name: Install the tools of deploy/release
         run: |
-          rustup toolchain install 1.95 --profile minimal --target x86_64-unknown-linux-gnu,aarch64-unknown-linux-gnu
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal --target x86_64-unknown-linux-gnu,aarch64-unknown-linux-gnu
+          rustup default 1.100
           sudo apt-get update
           sudo apt-get install -y rpm jq
           python3 -m venv "$RUNNER_TEMP/zig"

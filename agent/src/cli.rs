@@ -75,8 +75,7 @@ where
     if words.get(1).is_some_and(|word| word == promote_supervisor::SUPERVISOR_COMMAND) {
         return promote_supervisor::supervisor_main(words.into_iter().skip(2));
     }
-    // A second installation fails, and the first one is as good.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    understudy_clients::tls::install_provider();
     match command().try_get_matches_from(words).and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => {
             if !arguments.global.json || matches!(arguments.command, Command::Run) {

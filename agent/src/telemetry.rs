@@ -74,6 +74,7 @@ mod tests {
     use super::*;
     use crate::samples::failover;
     use crate::telemetry::observe::Observer;
+    use understudy_clients::tls::install_provider;
 
     /// The spans that a collector gets for `records`.
     async fn received_spans(records: Vec<(Now, Record)>) -> Vec<Span> {
@@ -209,10 +210,5 @@ mod tests {
         let take = move |body: Bytes| async move { bodies.send(body).map_err(|_| http::StatusCode::GONE) };
         tokio::spawn(async move { axum::serve(listener, Router::new().route("/v1/traces", post(take))).await });
         url
-    }
-
-    fn install_provider() {
-        // A second installation is refused, and the first one is as good.
-        drop(rustls::crypto::ring::default_provider().install_default());
     }
 }

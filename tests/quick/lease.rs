@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use understudy_actions::lease::{LeaseHolder, LeaseState};
 use understudy_clients::kubernetes::{Timeouts, client};
+use understudy_clients::tls::install_provider;
 use understudy_config::Cluster;
 use understudy_fakes::effects::Ledger;
-use understudy_fakes::install_crypto;
 use understudy_fakes::kube::{Kube, Timing};
 use understudy_fakes::port::loopback;
 
@@ -15,7 +15,7 @@ const LASTS: Duration = Duration::from_secs(2);
 const MARGIN: Duration = Duration::from_millis(500);
 
 async fn server(directory: &Path) -> (Kube, kube::Client) {
-    install_crypto();
+    install_provider();
     let kube = Kube::start("b", loopback(), Timing::default(), Ledger::default()).await.expect("it starts");
     let path = directory.join("kubeconfig");
     std::fs::write(&path, kube.kubeconfig()).expect("it is written");

@@ -7,11 +7,11 @@ use std::time::Duration;
 use serde_json::Value;
 use understudy_clients::nexus::canaries::{BLOB_STORE, CanaryStorage};
 use understudy_clients::nexus::{NexusApi, NexusError, ReadOnly, Writable};
+use understudy_clients::tls::install_provider;
 use understudy_config::Config;
 use understudy_core::{Reading, Reason, Site};
 use understudy_fakes::compare::{Findings, differences};
 use understudy_fakes::effects::Ledger;
-use understudy_fakes::install_crypto;
 use understudy_fakes::nexus::{AnswerFault, Header, Nexus, Timing, Version};
 use understudy_fakes::port::loopback;
 use understudy_fakes::volume::{ADMIN_PASSWORD, Content, Volume};
@@ -179,7 +179,7 @@ fn each() -> impl Iterator<Item = (Version, Header)> {
 }
 
 async fn started(version: Version, header: Header) -> Nexus {
-    install_crypto();
+    install_provider();
     let timing = Timing { start: Duration::ZERO, stopping: Duration::ZERO, ..Timing::default() };
     let nexus = Nexus::new("a", loopback(), timing, Ledger::default()).await.unwrap();
     nexus.set_version(version, header);

@@ -18,7 +18,7 @@ pub(crate) async fn last_resource(ctx: &ReadContext, fenced_by: Option<&str>) ->
     }
     let InUse { pair, version, .. } = in_use(&ctx.pair, &ctx.state);
     let of_file = || pair.deploy.as_ref()?.manifest.metadata().ok()?.modified().ok();
-    let exported_at = version.map(|version| SystemTime::from(version.taken)).or_else(of_file);
+    let exported_at = version.and_then(|version| SystemTime::try_from(version.taken).ok()).or_else(of_file);
     let newest = site.copies(fenced_by).into_iter().max_by_key(|(at, _)| *at);
     match newest.filter(|(at, _)| Some(*at) >= exported_at) {
         Some((_, copy)) => Ok(copy),

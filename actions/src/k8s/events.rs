@@ -5,6 +5,7 @@
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::Api;
 use kube::api::ListParams;
+use understudy_clients::clock;
 
 use crate::StepError;
 use crate::k8s::call::{read, shortened};
@@ -44,7 +45,7 @@ pub(crate) async fn of_pod(client: &kube::Client, pod: &Pod) -> Vec<Event> {
 
 /// When it has last happened. The scheduler sets only the second of these times.
 pub(crate) fn time(event: &Event) -> Option<jiff::Timestamp> {
-    event.last_timestamp.as_ref().map(|at| at.0).or(event.event_time.as_ref().map(|at| at.0))
+    event.last_timestamp.as_ref().map(|at| at.0).or(event.event_time.as_ref().map(|at| at.0)).map(clock::of_kubernetes)
 }
 
 pub(crate) fn shows_damage(event: &Event) -> bool {

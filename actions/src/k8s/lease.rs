@@ -263,7 +263,7 @@ impl LeaseHolder {
     }
 
     fn taken(&self, before: Option<&Lease>, epoch: u64) -> Lease {
-        let now = MicroTime(clock::timestamp());
+        let now = MicroTime(clock::system_time().try_into().unwrap_or_default());
         let spec = before.and_then(|lease| lease.spec.clone()).unwrap_or_default();
         let same = before.is_some_and(|lease| holder_of(lease) == self.holder);
         let transitions = spec.lease_transitions.unwrap_or(0);

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Event, Node, Pod, PodCondition, Probe};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
+use understudy_clients::clock;
 use understudy_clients::text::brief;
 use understudy_core::{MountFault, PodFault};
 
@@ -57,7 +58,9 @@ pub(crate) fn of(shown: Shown<'_>, nexus: &str, recent: Duration) -> Option<PodF
 
 impl Shown<'_> {
     fn is_within(&self, time: &Option<Time>, limit: Duration) -> bool {
-        time.as_ref().is_some_and(|time| self.now.duration_since(time.0).as_secs_f64() < limit.as_secs_f64())
+        time.as_ref().is_some_and(|time| {
+            self.now.duration_since(clock::of_kubernetes(time.0)).as_secs_f64() < limit.as_secs_f64()
+        })
     }
 
     /// Why a container keeps ending.
@@ -93,7 +96,7 @@ impl Shown<'_> {
             // The kubelet soon drops repetitions of an event, and a Nexus that is ended during its start exits with 0 or 255. So an
             // earlier event counts if this run was long enough for the probe to fail again.
             let needs_s = probe.as_ref().map(seconds_to_fail);
-            run.is_some_and(|(started, _)| events::time(event) >= Some(started.0))
+            run.is_some_and(|(started, _)| events::time(event) >= Some(clock::of_kubernetes(started.0)))
                 || KILLED.contains(&ended.exit_code)
                 || ran_s.zip(needs_s).is_some_and(|(ran_s, needs_s)| ran_s >= needs_s)
         };

@@ -124,7 +124,9 @@ pub(crate) async fn is_neighbour_starting(ctx: &ReadContext) -> Result<bool, Ste
     let (client, bundle) = (ctx.standby()?, ctx.bundle()?);
     let claims = Watched::<PersistentVolumeClaim>::of_namespace(client, "claims", &bundle.namespace).list().await;
     let is_young = |claim: &PersistentVolumeClaim| {
-        let age = claim.creation_timestamp().map(|created| clock::timestamp().duration_since(created.0));
+        let age = claim
+            .creation_timestamp()
+            .map(|created| clock::timestamp().duration_since(clock::of_kubernetes(created.0)));
         age.is_some_and(|age| age.unsigned_abs() < POD_FOLLOWS_WITHIN)
     };
     // An account of an earlier release may not list them.

@@ -42,6 +42,11 @@ pub fn timestamp() -> Timestamp {
     Timestamp::try_from(system_time()).unwrap_or_default()
 }
 
+/// A time of a Kubernetes object. k8s-openapi has it in the type of an older jiff, which covers the same years.
+pub fn of_kubernetes(time: k8s_openapi::jiff::Timestamp) -> Timestamp {
+    Timestamp::from_nanosecond(time.as_nanosecond()).unwrap_or_default()
+}
+
 /// Time since the Unix epoch, for signatures; zero if the clock is set before 1970.
 pub fn since_1970() -> Duration {
     system_time().duration_since(UNIX_EPOCH).unwrap_or_default()
@@ -77,6 +82,15 @@ mod tests {
 
         assert!(second.boot_ms >= first.boot_ms);
         assert!((since_boot().as_secs_f64() - uptime).abs() < 1.0);
+    }
+
+    #[test]
+    fn every_time_of_kubernetes_is_converted_exactly() {
+        type Theirs = k8s_openapi::jiff::Timestamp;
+
+        for time in [Theirs::MIN, "2027-01-08T07:02:42.123456Z".parse().unwrap(), Theirs::MAX] {
+            assert_eq!(of_kubernetes(time).to_string(), time.to_string());
+        }
     }
 
     #[test]

@@ -39,11 +39,9 @@ pub fn xml(body: &[u8]) -> Option<Value> {
                 let closed = open.pop()?;
                 open.last_mut()?.add(closed.name.clone(), closed.into_value());
             }
-            Event::Text(text) => open.last_mut()?.text += &text.decode().ok()?,
-            Event::CData(text) => open.last_mut()?.text += &text.decode().ok()?,
-            Event::GeneralRef(name) => {
-                open.last_mut()?.text += &escape::unescape(&format!("&{};", name.decode().ok()?)).ok()?
-            }
+            Event::Text(text) => open.last_mut()?.text += &text,
+            Event::CData(text) => open.last_mut()?.text += &text,
+            Event::GeneralRef(name) => open.last_mut()?.text += &escape::unescape(&format!("&{};", &*name)).ok()?,
             Event::Eof => {
                 return open
                     .pop()
@@ -64,14 +62,13 @@ struct Element {
 
 impl Element {
     fn of(start: &BytesStart<'_>) -> Option<Self> {
-        let name = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let mut element = Self { name: name(start.local_name().as_ref()), ..Self::default() };
+        let mut element = Self { name: start.local_name().as_ref().to_owned(), ..Self::default() };
         // The check for repeated attributes takes quadratic time.
         for attribute in start.attributes().with_checks(false) {
             let attribute = attribute.ok()?;
             if attribute.key.as_namespace_binding().is_none() {
-                let value = escape::unescape(&name(&attribute.value)).ok()?.into_owned();
-                element.add(name(attribute.key.local_name().as_ref()), value.into());
+                let value = escape::unescape(&attribute.value).ok()?.into_owned();
+                element.add(attribute.key.local_name().as_ref().to_owned(), value.into());
             }
         }
         Some(element)

@@ -85,10 +85,11 @@ pub async fn is_spoken_by(stream: &mut TcpStream, name: &str) -> Option<bool> {
 /// Makes ring the provider of this process, for libraries that need one.
 pub fn install_provider() {
     // An error means that there is one already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = Arc::unwrap_or_clone(provider()).install_default();
 }
 
 /// The one provider of cryptography.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange; see docs/decisions/0007-dependencies.md")]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

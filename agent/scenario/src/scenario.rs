@@ -304,8 +304,8 @@ impl Reader<'_> {
         let before = changes.len();
         let problem = |message: String| self.read.problem(at, message);
         let readings = || values::each(&words.0, values::parse_reading).map_err(problem);
-        for check in 0..self.policy.self_checks.len() {
-            if name == "self" || self.policy.self_checks[check].name == name {
+        for (check, rule) in self.policy.self_checks.iter().enumerate() {
+            if name == "self" || rule.name == name {
                 changes.push(Change::SelfCheck { check, readings: readings()? });
             }
         }

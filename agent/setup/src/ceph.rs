@@ -298,7 +298,7 @@ fn files_of_rook(secret: &Value, map: &Value) -> Option<(String, String)> {
         map["data"]["data"].as_str()?.split(',').filter_map(|one| Some(one.split_once('=')?.1)).collect();
     let (user, key) = (decoded("ceph-username")?, decoded("ceph-secret")?);
     let conf = format!("[global]\nfsid = {}\nmon_host = {}\n", decoded("fsid")?, monitors.join(","));
-    Some((conf, format!("[{user}]\nkey = {key}\n"))).filter(|_| !monitors.is_empty())
+    (!monitors.is_empty()).then(|| (conf, format!("[{user}]\nkey = {key}\n")))
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ impl Clusters {
 
     /// - `canaries`: the files in the daemon's repository.
     pub async fn with_canaries(canaries: Value) -> Self {
-        understudy_fakes::install_crypto();
+        understudy_clients::tls::install_provider();
         let service = web::service(move |request| {
             let answer = match (request.method(), request.uri().path().trim_start_matches("/service/rest/v1/")) {
                 (&Method::GET, "assets") => web::json(StatusCode::OK, &json!({ "items": canaries })),

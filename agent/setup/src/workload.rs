@@ -145,7 +145,7 @@ impl Workload {
 
     /// Why a StatefulSet or Deployment cannot be protected, with the alternative.
     pub fn refusal(&self) -> Option<String> {
-        let spec = Some(&self.object["spec"]).filter(|_| is_built_in(&self.object))?;
+        let spec = is_built_in(&self.object).then(|| &self.object["spec"])?;
         let owners = self.object["metadata"]["ownerReferences"].as_array().into_iter().flatten();
         let owner = owners
             .filter(|owner| owner["controller"] == true)

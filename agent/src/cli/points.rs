@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use tokio::time::{Instant, sleep};
 use understudy_core::{KeptSnapshot, PIN_NOW_WITHIN, PairView, RecoveryPoint};
 use understudy_words::people::local_time;
@@ -44,7 +44,7 @@ pub async fn resolve(daemon: &Endpoint, pair: Option<String>, typed: &mut String
     let name = named_or_only(daemon, pair).await?;
     let (pair, now) = read(daemon, &name).await.map_err(|failure| {
         let both = format!("{name} {typed}");
-        match (failure.exit, latest_ms(&both, &Zoned::now())) {
+        match (failure.exit, latest_ms(&both, &ZonedDateTime::now())) {
             (Exit::Usage, Ok(_)) => Failure::usage(format!("put a time of several words in quotes: {both:?}")),
             _ => failure,
         }
@@ -58,7 +58,7 @@ pub async fn resolve(daemon: &Endpoint, pair: Option<String>, typed: &mut String
     Ok(())
 }
 
-fn choose(pair: &PairView, typed: &str, now: &Zoned) -> Result<RecoveryPoint, Failure> {
+fn choose(pair: &PairView, typed: &str, now: &ZonedDateTime) -> Result<RecoveryPoint, Failure> {
     let by_number = || points(pair).iter().map(|listed| listed.point).find(|point| point.taken_ms.to_string() == typed);
     if let Some(point) = RecoveryPoint::named(snapshot_name(typed)).or_else(by_number) {
         return Ok(point);
@@ -164,10 +164,10 @@ fn pin_result(pair: &PairView, point: RecoveryPoint, pinned: bool, waited: Durat
 }
 
 /// The pair, and the time by the clock that names its points, in the zone of this machine.
-async fn read(daemon: &Endpoint, pair: &str) -> Result<(PairView, Zoned), Failure> {
+async fn read(daemon: &Endpoint, pair: &str) -> Result<(PairView, ZonedDateTime), Failure> {
     let mut view = fetch(daemon, Some(pair)).await?.view;
     let now = Timestamp::from_millisecond(view.now.wall_ms).context("failed to read the daemon's time")?;
-    Ok((view.pairs.remove(0), now.to_zoned(TimeZone::system())))
+    Ok((view.pairs.remove(0), now.to_zoned_datetime(TimeZone::system())))
 }
 
 #[cfg(test)]
@@ -217,7 +217,7 @@ mod tests {
         assert_eq!(at_once(&unread, pinned, false), None);
     }
 
-    fn now() -> Zoned {
+    fn now() -> ZonedDateTime {
         "2023-11-15T06:13:21+08:00[+08:00]".parse().unwrap()
     }
 }

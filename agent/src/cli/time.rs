@@ -3,7 +3,7 @@
 use jiff::civil::{Date, Time};
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::TimeZone;
-use jiff::{Span, Zoned};
+use jiff::{Span, ZonedDateTime};
 use understudy_words::text::duration;
 
 /// Why a text names no time in the past.
@@ -16,19 +16,19 @@ pub enum BadTime {
 /// The last millisecond of the time that `text` names, since the Unix epoch.
 ///
 /// A time stands for its whole second, so that the printed time of a point selects that point. A date stands for its whole day.
-pub fn latest_ms(text: &str, now: &Zoned) -> Result<i64, BadTime> {
+pub fn latest_ms(text: &str, now: &ZonedDateTime) -> Result<i64, BadTime> {
     let text = normalized(text, now);
     let (first, last) = on_calendar(&text, now, false).or_else(|| ago(&text, now)).ok_or(BadTime::Unreadable)?;
     if first > now.timestamp().as_millisecond() { Err(BadTime::Future) } else { Ok(last) }
 }
 
 /// The time that `text` names, since the Unix epoch. A time of day stands for the next one.
-pub fn next_ms(text: &str, now: &Zoned) -> Option<i64> {
+pub fn next_ms(text: &str, now: &ZonedDateTime) -> Option<i64> {
     on_calendar(&normalized(text, now), now, true).map(|(first, _)| first)
 }
 
 /// `text` with English words and the punctuation of ISO 8601.
-fn normalized(text: &str, now: &Zoned) -> String {
+fn normalized(text: &str, now: &ZonedDateTime) -> String {
     const WORDS: [(&str, &str); 19] = [
         ("今天", " today "),
         ("今早", " today 上午"),
@@ -96,12 +96,12 @@ fn with_digits(text: &str) -> String {
 }
 
 /// How long ago that was.
-pub fn age(wall_ms: i64, now: &Zoned) -> String {
+pub fn age(wall_ms: i64, now: &ZonedDateTime) -> String {
     duration(u64::try_from(now.timestamp().as_millisecond().saturating_sub(wall_ms)).unwrap_or(0))
 }
 
 /// The first and the last millisecond of a day, a time of day, or both.
-fn on_calendar(text: &str, now: &Zoned, looks_ahead: bool) -> Option<(i64, i64)> {
+fn on_calendar(text: &str, now: &ZonedDateTime, looks_ahead: bool) -> Option<(i64, i64)> {
     let (text, zone) = split_zone(text)?;
     let now = zone.map_or_else(|| now.clone(), |zone| now.with_time_zone(zone));
     let text = if text.starts_with(|c: char| c.is_ascii_digit()) { text.replacen('t', " ", 1) } else { text.into() };
@@ -142,7 +142,7 @@ fn split_zone(text: &str) -> Option<(&str, Option<TimeZone>)> {
 }
 
 /// Without a year it is the last such day, or the next one.
-fn date(text: &str, now: &Zoned, looks_ahead: bool) -> Option<Date> {
+fn date(text: &str, now: &ZonedDateTime, looks_ahead: bool) -> Option<Date> {
     match text.split('-').collect::<Vec<_>>()[..] {
         [year, month, day] if year.len() == 4 => {
             Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?).ok()
@@ -170,7 +170,7 @@ fn time_of_day(text: &str, half: Option<&str>) -> Option<Time> {
     format!("{hour:02}:{}", rest.join(":")).parse().ok()
 }
 
-fn ago(text: &str, now: &Zoned) -> Option<(i64, i64)> {
+fn ago(text: &str, now: &ZonedDateTime) -> Option<(i64, i64)> {
     // The library would read the mistake 25:00:00 as 25 hours.
     let span: Span = text.parse().ok().filter(|_| !text.contains([':', '+']))?;
     let ms = now.checked_sub(span.abs()).ok()?.timestamp().as_millisecond();
@@ -275,7 +275,7 @@ mod tests {
         }
     }
 
-    fn now() -> Zoned {
-        "2026-12-29T10:30+08".parse::<Timestamp>().unwrap().to_zoned(TimeZone::posix("CST-8").unwrap())
+    fn now() -> ZonedDateTime {
+        "2026-12-29T10:30+08".parse::<Timestamp>().unwrap().to_zoned_datetime(TimeZone::posix("CST-8").unwrap())
     }
 }

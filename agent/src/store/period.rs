@@ -36,7 +36,7 @@ impl Period {
     /// What can be written instead.
     pub fn parse(text: &str, now_wall_ms: i64) -> Result<Self, String> {
         let parsed = || {
-            let today = Timestamp::from_millisecond(now_wall_ms).ok()?.to_zoned(TimeZone::UTC).date();
+            let today = Timestamp::from_millisecond(now_wall_ms).ok()?.to_zoned_datetime(TimeZone::UTC).date();
             let (first, is_year): (Date, bool) = match text {
                 "month" => (today.first_of_month(), false),
                 "last-month" => (today.first_of_month().checked_sub(1.month()).ok()?, false),
@@ -47,7 +47,7 @@ impl Period {
                 _ => return None,
             };
             let next = first.checked_add(if is_year { 1.year() } else { 1.month() }).ok()?;
-            let wall_ms = |date: Date| Some(date.to_zoned(TimeZone::UTC).ok()?.timestamp().as_millisecond());
+            let wall_ms = |date: Date| Some(date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp().as_millisecond());
             let name = first.strftime(if is_year { "%Y" } else { "%Y-%m" }).to_string();
             Some(Self { name, from_wall_ms: wall_ms(first)?, to_wall_ms: wall_ms(next)? })
         };

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 
 static ZONE: OnceLock<TimeZone> = OnceLock::new();
 
@@ -32,17 +32,17 @@ pub fn for_people_in(text: &str, zone: &TimeZone) -> String {
 
 /// Date and time in `zone`. It has the offset, because an hour is repeated when summer time ends.
 pub fn local_time(wall_ms: i64, zone: &TimeZone) -> String {
-    written(&Timestamp::from_millisecond(wall_ms).unwrap_or_default().to_zoned(zone.clone()))
+    written(&Timestamp::from_millisecond(wall_ms).unwrap_or_default().to_zoned_datetime(zone.clone()))
 }
 
-fn written(time: &Zoned) -> String {
+fn written(time: &ZonedDateTime) -> String {
     time.strftime(if time.offset().is_zero() { "%Y-%m-%d %H:%M:%S UTC" } else { "%Y-%m-%d %H:%M:%S %:z" }).to_string()
 }
 
 fn with_zone(text: &str, zone: &TimeZone) -> String {
     let converted = |piece: &str| {
         let (before, time) = piece.split_at_checked(piece.len().checked_sub("2026-12-29 14:05:30 UTC".len())?)?;
-        let time = DateTime::strptime("%Y-%m-%d %H:%M:%S UTC", time).ok()?.to_zoned(TimeZone::UTC).ok()?;
+        let time = DateTime::strptime("%Y-%m-%d %H:%M:%S UTC", time).ok()?.to_zoned_datetime(TimeZone::UTC).ok()?;
         Some([before, &written(&time.with_time_zone(zone.clone()))].concat())
     };
     text.split_inclusive(" UTC").map(|piece| converted(piece).unwrap_or_else(|| piece.to_owned())).collect()

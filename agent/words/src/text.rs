@@ -22,7 +22,7 @@ pub fn date_time(wall_ms: i64) -> String {
 
 /// Milliseconds since the Unix epoch, as time of day in the zone that people read.
 pub fn time_of_day(wall_ms: i64) -> String {
-    let time = jiff::Timestamp::from_millisecond(wall_ms).unwrap_or_default().to_zoned(zone());
+    let time = jiff::Timestamp::from_millisecond(wall_ms).unwrap_or_default().to_zoned_datetime(zone());
     time.strftime(if time.offset().is_zero() { "%H:%M:%S%.3f UTC" } else { "%H:%M:%S%.3f %:z" }).to_string()
 }
 

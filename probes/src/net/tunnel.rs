@@ -33,7 +33,7 @@ impl ProxyRoute {
     /// Through `proxy`, which is at `destination`, to `server`; `None` if one of them has no usable address.
     pub(crate) fn through(proxy: &Url, destination: Destination, server: &Url) -> Option<Self> {
         let server: Uri = server.as_str().parse().ok()?;
-        let access = Matcher::builder().all(proxy.as_str()).build().intercept(&server)?;
+        let access = Matcher::builder().all(proxy.as_str()).build_strict().ok()?.intercept(&server)?;
         Some(Self { proxy: destination, access, server, forwards: false })
     }
 

@@ -319,7 +319,7 @@ fn trusting(certificate: &Path) -> anyhow::Result<TlsConnector> {
 
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(certificate).context("the certificate cannot be read")?)?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = understudy_clients::tls::provider();
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     Ok(TlsConnector::from(Arc::new(builder.with_root_certificates(roots).with_no_client_auth())))
 }

@@ -410,7 +410,7 @@ mod tests {
     }
 
     fn client() -> reqwest::Client {
-        crate::install_crypto();
+        understudy_clients::tls::install_provider();
         reqwest::Client::builder().pool_max_idle_per_host(0).build().unwrap()
     }
 

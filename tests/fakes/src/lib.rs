@@ -19,12 +19,6 @@ pub mod volume;
 pub mod web;
 pub mod webhook;
 
-/// Makes ring the process's TLS provider. Safe to repeat.
-pub fn install_crypto() {
-    // An error means that a provider is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-}
-
 /// Writes an executable script.
 ///
 /// A child process writes it. A file that this process has open for writing may also be open in another thread's child, and running it

@@ -582,7 +582,7 @@ mod tests {
         }
 
         async fn delete(&self, collection: &str, name: &str) {
-            crate::install_crypto();
+            understudy_clients::tls::install_provider();
             let client = reqwest::Client::builder().tls_danger_accept_invalid_certs(true).build().unwrap();
             let config: Value = serde_saphyr::from_str(&self.a.kube.kubeconfig()).unwrap();
             let token = config["users"][0]["user"]["token"].as_str().unwrap();
@@ -612,7 +612,7 @@ mod tests {
 
     fn client() -> &'static reqwest::Client {
         static CLIENT: std::sync::LazyLock<reqwest::Client> = std::sync::LazyLock::new(|| {
-            crate::install_crypto();
+            understudy_clients::tls::install_provider();
             reqwest::Client::builder().pool_max_idle_per_host(0).build().unwrap()
         });
         &CLIENT

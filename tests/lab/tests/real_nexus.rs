@@ -182,7 +182,7 @@ struct RealNexus {
 
 impl RealNexus {
     fn start() -> Self {
-        understudy_fakes::install_crypto();
+        understudy_clients::tls::install_provider();
         let parts = Parts::from_env().unwrap();
         let dir = tempfile::tempdir().unwrap();
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

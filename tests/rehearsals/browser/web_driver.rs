@@ -16,7 +16,7 @@ use reqwest::{Client, Method};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
-use understudy_fakes::install_crypto;
+use understudy_clients::tls::install_provider;
 
 /// Between two looks at the page.
 const LOOK: Duration = Duration::from_millis(100);
@@ -79,7 +79,7 @@ impl Browser {
     /// # Errors
     /// If there is none, or it does not start.
     pub async fn open(screen: Screen, language: &str) -> anyhow::Result<Self> {
-        install_crypto();
+        install_provider();
         let program = std::env::var("CHROMEDRIVER").ok().filter(|path| !path.is_empty());
         let mut process = Command::new(program.as_deref().unwrap_or("chromedriver"))
             .arg("--port=0")

@@ -91,7 +91,7 @@ pub struct Testbed {
 impl Testbed {
     /// Builds the testbed. `program` is run as the fakes of `rbd` and `ceph`.
     pub async fn up(directory: &Path, program: &Path, options: &TestbedOptions) -> anyhow::Result<Self> {
-        understudy_fakes::install_crypto();
+        understudy_clients::tls::install_provider();
         std::fs::create_dir_all(directory)?;
         let directory = std::fs::canonicalize(directory)?;
         let left = directory.join("understudy.yaml");

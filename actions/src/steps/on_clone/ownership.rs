@@ -2,8 +2,8 @@
 //!
 //! In: a pod that has started. Out: a warning with the time, and the setting that avoids it. Pure. Start reading at [`cost`].
 
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
+use k8s_openapi::jiff::Timestamp;
 
 /// The init container of Alauda's chart for 3.76, which a chart value can disable.
 const OPTIONAL: &str = "volume-permissions";

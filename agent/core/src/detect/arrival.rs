@@ -87,5 +87,5 @@ pub(crate) fn read_public_name(pair: &mut Effects<'_>, started_ms: u64, reading:
     arrival.has_arrived = confirms.then_some(true).or(arrival.has_arrived);
     arrival.arrived_since = arrives.then(|| arrival.arrived_since.unwrap_or(now));
     arrival.missed_since = counts.then(|| arrival.missed_since.unwrap_or(now));
-    (arrival.last, arrival.is_under_way) = (Some(reading).filter(|_| counts == is_miss), false);
+    (arrival.last, arrival.is_under_way) = ((counts == is_miss).then_some(reading), false);
 }

@@ -265,7 +265,7 @@ fn a_point_that_may_lack_data_is_the_last_resort_and_its_loss_is_unknown() {
     for (has_sound_point, cloned) in [(true, 0), (false, 1)] {
         let mut world = World::with_points(comparing(), &[120, 60, 1]);
         let points = world.points.clone();
-        compare(&mut world, points[1], Some(points[0]).filter(|_| has_sound_point), &[7]);
+        compare(&mut world, points[1], has_sound_point.then_some(points[0]), &[7]);
         compare(&mut world, points[2], Some(points[2]), &[]);
         world.sees = DEAD;
         world.run(20);

@@ -476,7 +476,7 @@ fn loss(text: &str) -> Result<u64, String> {
 
 fn moment(text: &str) -> Result<i64, String> {
     let hint = || format!("{text:?} is not a time: write 22:00, \"2027-01-31 22:00\" or \"2027-01-31 22:00 +08:00\"");
-    crate::cli::time::next_ms(text, &jiff::Zoned::now()).ok_or_else(hint)
+    crate::cli::time::next_ms(text, &jiff::ZonedDateTime::now()).ok_or_else(hint)
 }
 
 fn milliseconds(text: &str) -> Result<u64, String> {

@@ -1,6 +1,6 @@
 //! The output of `points`. Start reading at [`page`].
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use serde_json::{Value, json};
 use understudy_core::{HistoryView, KeptSnapshot, PairView, PointView, signed};
 use understudy_words::people::local_time;
@@ -9,7 +9,7 @@ use understudy_words::text::Page;
 use crate::i18n::{Language, size};
 
 /// The points, oldest first, then their space, then the kept snapshots.
-pub fn page(pair: &PairView, now: &Zoned, language: Language) -> Page {
+pub fn page(pair: &PairView, now: &ZonedDateTime, language: Language) -> Page {
     let mut page = Page::default();
     let when = |ms| {
         [
@@ -123,7 +123,7 @@ Snapshots that a return or a restore has kept:
         }
     }
 
-    fn now() -> Zoned {
+    fn now() -> ZonedDateTime {
         "2023-11-15T06:13:21+08:00[+08:00]".parse().unwrap()
     }
 }

@@ -446,7 +446,7 @@ impl Daemon {
         let mut roots = rustls::RootCertStore::empty();
         let file = self.dir.path().join("tls.crt");
         roots.add(rustls::pki_types::CertificateDer::from_pem_file(file).unwrap()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = understudy_clients::tls::provider();
         let builder = rustls::ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let config = builder.unwrap().with_root_certificates(roots).with_no_client_auth();
         let stream = TcpStream::connect(self.address.unwrap()).await.unwrap();

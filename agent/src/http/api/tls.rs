@@ -60,7 +60,7 @@ fn read(paths: &Tls) -> anyhow::Result<Arc<ServerConfig>> {
         return Err(wrong(certificate, "it contains no certificate"));
     }
     let key = PrivateKeyDer::from_pem_file(&paths.key).map_err(|e| wrong(&paths.key, e))?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = understudy_clients::tls::provider();
     let versions = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = versions.map_err(|e| wrong(certificate, e))?;
     let config = builder.with_no_client_auth().with_single_cert(chain, key).map_err(|e| wrong(certificate, e))?;

@@ -53,7 +53,7 @@ pub fn badge(state: ProtectionState, language: Language) -> Markup {
 /// A time in the daemon's zone, without the date if that is today's.
 pub fn short_time(wall_ms: i64, now: Now) -> String {
     let [time, now] =
-        [wall_ms, now.wall_ms].map(|ms| Timestamp::from_millisecond(ms).unwrap_or_default().to_zoned(zone()));
+        [wall_ms, now.wall_ms].map(|ms| Timestamp::from_millisecond(ms).unwrap_or_default().to_zoned_datetime(zone()));
     time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y\u{2011}%m\u{2011}%d %H:%M" }).to_string()
 }
 

@@ -81,7 +81,12 @@ async fn collector(daemon: &Daemon) -> (String, mpsc::UnboundedReceiver<Request<
     understudy_clients::tls::install_provider();
     let chain = vec![CertificateDer::from_pem_file(daemon.file("tls.crt")).unwrap()];
     let key = PrivateKeyDer::from_pem_file(daemon.file("tls.key")).unwrap();
-    let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap();
+    let config = rustls::ServerConfig::builder_with_provider(understudy_clients::tls::provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(chain, key)
+        .unwrap();
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://localhost:{}", listener.local_addr().unwrap().port());

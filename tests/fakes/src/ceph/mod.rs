@@ -466,7 +466,7 @@ async fn turns(shared: Arc<Shared>) {
 }
 
 async fn minutes(shared: Arc<Shared>) {
-    for minute in 1.. {
+    for minute in 1..=u64::MAX {
         tokio::time::sleep(shared.timing.minute).await;
         daemon::scheduled(&mut shared.lock().model, &shared.timing, minute);
     }

@@ -531,7 +531,7 @@ impl Site {
 }
 
 async fn client(kubeconfig: &str) -> kube::Client {
-    crate::install_crypto();
+    understudy_clients::tls::install_provider();
     let kubeconfig = Kubeconfig::from_yaml(kubeconfig).unwrap();
     let options = KubeConfigOptions::default();
     let mut config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await.unwrap();
@@ -540,7 +540,7 @@ async fn client(kubeconfig: &str) -> kube::Client {
 }
 
 fn insecure() -> reqwest::Client {
-    crate::install_crypto();
+    understudy_clients::tls::install_provider();
     reqwest::Client::builder().tls_danger_accept_invalid_certs(true).pool_max_idle_per_host(0).build().unwrap()
 }
 

@@ -28,7 +28,7 @@ pub struct Authority {
 impl Authority {
     /// Makes a CA and a server certificate for `ip`.
     pub fn new(name: &str, ip: &str) -> Result<Self, TlsError> {
-        crate::install_crypto();
+        understudy_clients::tls::install_provider();
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, format!("kubernetes-ca-{name}"));
@@ -39,8 +39,10 @@ impl Authority {
         let names = vec![ip.to_owned(), "localhost".to_owned()];
         let server = CertificateParams::new(names)?.signed_by(&key, &issuer)?;
         let private = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
-        let mut config =
-            ServerConfig::builder().with_no_client_auth().with_single_cert(vec![server.der().clone()], private)?;
+        let mut config = ServerConfig::builder_with_provider(understudy_clients::tls::provider())
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth()
+            .with_single_cert(vec![server.der().clone()], private)?;
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(Self { ca_pem: ca.pem(), acceptor: TlsAcceptor::from(Arc::new(config)) })
     }

@@ -279,7 +279,7 @@ async fn running() -> Nexus {
 
 fn reqwest_client() -> &'static reqwest::Client {
     static CLIENT: std::sync::LazyLock<reqwest::Client> = std::sync::LazyLock::new(|| {
-        crate::install_crypto();
+        understudy_clients::tls::install_provider();
         reqwest::Client::builder().pool_max_idle_per_host(0).build().unwrap()
     });
     &CLIENT

@@ -8,10 +8,10 @@ use http_body_util::BodyExt;
 use kube::client::Body;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use serde_json::{Value, json};
+use understudy_clients::tls::install_provider;
 use understudy_fakes as fake;
 use understudy_fakes::compare::Findings;
 use understudy_fakes::effects::Ledger;
-use understudy_fakes::install_crypto;
 use understudy_lab::run::until;
 use understudy_lab::{Sandbox, Side};
 
@@ -81,7 +81,7 @@ fn forget_managers(object: &mut Value) {
 
 impl Both {
     async fn up() -> Self {
-        install_crypto();
+        install_provider();
         let sandbox = Sandbox::new().unwrap();
         sandbox.control_planes(&[Side::A]).await.unwrap();
         let site = sandbox.site(Side::A);

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use reqwest::Method;
 use serde_json::{Value, json};
+use understudy_clients::tls::install_provider;
 use understudy_fakes::compare::Findings;
 use understudy_fakes::effects::Ledger;
-use understudy_fakes::install_crypto;
 use understudy_fakes::nexus::{Nexus, Timing};
 use understudy_fakes::volume::{Content, Volume};
 use understudy_lab::run::{output, until};
@@ -59,7 +59,7 @@ impl Answer {
 
 impl Both {
     async fn up() -> Self {
-        install_crypto();
+        install_provider();
         let sandbox = Sandbox::new().unwrap();
         let site = sandbox.site(Side::A);
         // This test uses a plain directory instead of an image.

@@ -18,9 +18,10 @@ const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Cargo builds it with the tests of the workspace.
 fn program() -> PathBuf {
-    let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("understudy");
-    assert!(program.is_file(), "{} is missing: use tests/run", program.display());
-    program
+    // Cargo does not promise how deep below the programs it puts a test.
+    let test = std::env::current_exe().unwrap();
+    let program = test.ancestors().map(|folder| folder.join("understudy")).find(|program| program.is_file());
+    program.expect("understudy is not built: use tests/run")
 }
 
 async fn understudy(settings: &Path, arguments: &[&str]) -> Output {

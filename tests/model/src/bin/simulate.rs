@@ -91,7 +91,8 @@ fn main() -> anyhow::Result<ExitCode> {
         println!("\nseed {}: {}: {}", case.seed, violation.invariant, violation.what);
     }
     if let Some((case, _)) = failed.first() {
-        print_trace(case.clone(), args.whole);
+        // The search has failed even if this case passes when it is played again.
+        let _ = print_trace(case.clone(), args.whole);
     }
     Ok(if failed.is_empty() && idle.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -88,7 +88,7 @@ fn lasts(lease: &Lease) -> Duration {
 
 /// By our own clock; `None` if the renewal is in the future or there was none.
 fn age(lease: &Lease) -> Option<Duration> {
-    let renewed = lease.spec.as_ref()?.renew_time.as_ref()?.0;
+    let renewed = clock::of_kubernetes(lease.spec.as_ref()?.renew_time.as_ref()?.0);
     Duration::try_from(clock::timestamp().duration_since(renewed)).ok()
 }
 

@@ -521,7 +521,7 @@ impl Bench {
     fn refusing(times: u32, answer: fn() -> Reply) -> Self {
         let left = AtomicU32::new(times);
         let less =
-            move |left: &AtomicU32| left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+            move |left: &AtomicU32| left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
         Self::of(promote, move |_| less(&left).is_ok().then(|| (false, answer())))
     }
 

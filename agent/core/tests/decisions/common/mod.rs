@@ -256,7 +256,7 @@ impl World {
         let alive = self.sees.ceph.is_up();
         ImageFacts {
             primary: self.primary,
-            newest_complete: Some(self.newest).filter(|_| !self.primary),
+            newest_complete: (!self.primary).then_some(self.newest),
             syncing: self.syncing,
             // The snapshot before the first reading is as old as this world.
             source_time_ms: (alive && !self.primary).then_some(1_800_000_000_000),
