@@ -29,7 +29,7 @@ pub(crate) fn options() -> serde_saphyr::Options {
         strict_booleans: true,
         no_schema: true,
         tag_policy: serde_saphyr::TagPolicy::RejectUnsupported,
-        // Templates quote every value, as in `quorum: "2"`.
+        // Templates quote every value, as in `attempts: "2"`.
         coerce_quoted_scalars: true,
         reject_tagged_field_names: false,
         with_snippet: false,

@@ -23,7 +23,7 @@ const ROOMS: [(&str, &[&str]); 15] = [
     ("model", &["checker", "core", "words"]),
     ("fakes", &["clients"]),
     ("lab", &["fakes"]),
-    ("bench", &["agent", "config", "core", "fakes", "model", "probes", "tests"]),
+    ("bench", &["agent", "clients", "config", "core", "fakes", "model", "probes", "tests"]),
 ];
 
 #[test]

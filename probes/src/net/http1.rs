@@ -435,7 +435,7 @@ fn host_header(url: &Url) -> Result<HeaderValue, ProbeError> {
 
 /// The value of a header that is never printed.
 pub(crate) fn secret_header(value: &str) -> Result<HeaderValue, ProbeError> {
-    let mut value = HeaderValue::try_from(value)
+    let mut value = HeaderValue::from_bytes(value.as_bytes())
         // The error would repeat the secret.
         .map_err(|_| ProbeError::Setting { what: "credentials", why: "they do not fit into a header".into() })?;
     value.set_sensitive(true);

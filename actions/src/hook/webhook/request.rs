@@ -164,8 +164,8 @@ fn header_name(name: &str) -> Result<HeaderName, BadCall> {
 }
 
 fn header_value(name: &str, value: &str) -> Result<HeaderValue, BadCall> {
-    // The value may be a secret, so only the name is reported.
-    HeaderValue::from_str(value).map_err(|_| BadCall::Header(name.into()))
+    // `from_str` accepts only ASCII. The value may be a secret, so only the name is reported.
+    HeaderValue::from_bytes(value.as_bytes()).map_err(|_| BadCall::Header(name.into()))
 }
 
 /// `v1,BASE64` of HMAC-SHA256 over `ID.TIMESTAMP.BODY`, one for each way to read the secret.

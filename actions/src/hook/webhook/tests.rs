@@ -92,6 +92,23 @@ async fn headers_body_and_signature_arrive_as_the_file_says() {
 }
 
 #[tokio::test]
+async fn a_header_that_is_not_ascii_arrives_as_utf_8() {
+    let receiver = Receiver::answering(200, "ok").await;
+    let secrets = tempfile::tempdir().unwrap();
+    let token = secret(&secrets, "token", "Schlüssel");
+    let hook: Webhook = yaml(&format!(
+        "{{ url: '{}', headers: {{ Title: '故障 {{{{pair}}}}' }}, secret_headers: {{ X-Token: '{token}' }} }}",
+        receiver.url
+    ));
+
+    observe(&hook, &words(), json!({}), LONG).await.unwrap();
+
+    let [request] = receiver.requests().try_into().unwrap();
+    assert_eq!(request.headers["title"].as_bytes(), "故障 nexus".as_bytes());
+    assert_eq!(request.headers["x-token"].as_bytes(), "Schlüssel".as_bytes());
+}
+
+#[tokio::test]
 async fn without_a_body_in_the_file_a_cloud_event_is_sent() {
     let receiver = Receiver::answering(204, "").await;
     let hook: Webhook = yaml(&format!("{{ url: '{}' }}", receiver.url));

@@ -47,7 +47,8 @@ impl Request {
         let mut headers = HeaderMap::new();
         let mut set = |name: &str, value: &str, is_secret| {
             let invalid = || UnusableProbe::Invalid(format!("headers.{name}"));
-            let mut value = HeaderValue::from_str(value).map_err(|_| invalid())?;
+            // `from_str` accepts only ASCII.
+            let mut value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| invalid())?;
             value.set_sensitive(is_secret);
             headers.insert(HeaderName::try_from(name).map_err(|_| invalid())?, value);
             Ok::<_, UnusableProbe>(())

@@ -509,7 +509,7 @@ where
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.unwrap();
     let connection = tokio::spawn(connection);
     let request = http::Request::builder().method(method).uri(path);
-    let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+    let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
     let request = request.body(Full::new(Bytes::from(body.to_owned()))).unwrap();
     let answer = sender.send_request(request).await.unwrap();
     let (status, headers) = (answer.status().as_u16(), answer.headers().clone());

@@ -236,6 +236,16 @@ async fn the_request_has_its_method_headers_and_body_and_only_307_and_308_repeat
 }
 
 #[tokio::test]
+async fn a_header_that_is_not_ascii_is_sent_as_utf_8() {
+    let server = Server::saying(Reply::of(200, &[], "")).await;
+    let probe = made(json!({ "url": server.url(("http", "/")), "headers": { "x-tenant": "研发部" } }));
+
+    assert_eq!(probe.measure().await.reading, Up);
+
+    assert_eq!(server.asked()[0].header("x-tenant"), Some("研发部"));
+}
+
+#[tokio::test]
 async fn each_demand_on_the_body_has_its_reading_and_no_detail_has_a_secret() {
     let body = r#"{"status":"UP","load":1.0,"token":"understudy-probes","checks":[{"name":"db","ok":false}]}"#;
     let server = Server::saying(Reply::of(200, &[], body)).await;
