@@ -20,8 +20,15 @@ archive() { # NAME CONFIG: $root as an image of one layer
   tar -C "$work" -cf "$out/$1.tar" manifest.json config.json layer.tar
 }
 libraries() { # PROGRAM...
-  { ldd "$@" 2>/dev/null || true; } | awk '$NF ~ /^\(0x/ && $(NF - 1) ~ "^/(usr/)?lib" && $(NF - 1) !~ "/jvm/" { print $(NF - 1) }' |
-    sort -u | xargs -r cp -L --parents -t "$root"
+  local library
+  while read -r library; do
+    case $library in
+      "${java:-/nowhere}"/*) ;;
+      /lib*/* | /usr/lib*/*) cp -L --parents "$library" "$root" ;;
+      # Such as the libstdc++ of a newer GCC. The image has no ld.so.conf that would name its folder.
+      /*) install -D -t "$root/usr/lib" "$library" ;;
+    esac
+  done < <({ ldd "$@" 2>/dev/null || true; } | awk '$NF ~ /^\(0x/ { print $(NF - 1) }' | sort -u)
 }
 
 umask 022
