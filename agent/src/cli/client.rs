@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
+use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
 use secrecy::{ExposeSecret as _, SecretString};
@@ -97,7 +98,11 @@ async fn request(daemon: &Endpoint, method: Method, path: &str, body: Vec<u8>) -
             Endpoint::Socket(socket) => send(socket, method, path, body).await,
             Endpoint::Remote { url, token, client } => {
                 let request = client.request(method, format!("{}{path}", url.as_str().trim_end_matches('/')));
-                let sent = send_remote(request.bearer_auth(token.expose_secret()).body(body)).await;
+                // `bearer_auth` accepts only ASCII, and the daemon is the one to refuse a wrong token.
+                let mut login = HeaderValue::from_bytes(format!("Bearer {}", token.expose_secret()).as_bytes())
+                    .context("the token has a line break or another control character")?;
+                login.set_sensitive(true);
+                let sent = send_remote(request.header(AUTHORIZATION, login).body(body)).await;
                 sent.map_err(|error| anyhow!(explained(format!("{error:#}"), error.as_ref(), RootsIn::CommandLine)))
                     .with_context(|| format!("failed to reach the daemon at {url}"))
             }

@@ -86,7 +86,7 @@ fn the_command_line_reaches_a_remote_daemon_with_a_token() {
     );
 
     let pause = ["pause", "nexus-ddrs", "--reason", "upgrade"];
-    assert_eq!(["viewer", "operator"].map(|token| ended(&daemon.remote(token, &pause)).0), [3, 0]);
+    assert_eq!(["not-ascii", "viewer", "operator"].map(|token| ended(&daemon.remote(token, &pause)).0), [3, 3, 0]);
     assert_eq!(json_of(&daemon.local(&["why", "nexus-ddrs", "--json"]))["pause"]["by"], "token olga");
 
     assert_eq!(ended(&daemon.remote("viewer", &["journal", "verify"])).0, 2, "it would verify the wrong journal");

@@ -55,6 +55,7 @@ pairs:
             ("tls.crt", made.cert.pem()),
             ("tls.key", made.signing_key.serialize_pem()),
             ("viewer", "vera-only-reads".into()),
+            ("not-ascii", "Schlüssel".into()),
             ("operator", "olga-may-operate".into()),
         ] {
             fs::write(directory.path().join(name), content).unwrap();
