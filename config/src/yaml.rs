@@ -28,10 +28,7 @@ pub(crate) fn options() -> serde_saphyr::Options {
     serde_saphyr::options! {
         strict_booleans: true,
         no_schema: true,
-        tag_policy: serde_saphyr::TagPolicy::RejectUnsupported,
-        // Templates quote every value, as in `attempts: "2"`.
-        coerce_quoted_scalars: true,
-        reject_tagged_field_names: false,
+        reject_unsupported_tags: true,
         with_snippet: false,
         alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: MAX_REPEATED },
         // Each level uses stack space. Settings have 9 levels, and the body of a webhook adds some.

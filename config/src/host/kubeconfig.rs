@@ -130,7 +130,7 @@ impl Kubeconfig {
 
     /// Like [`Kubeconfig::read`], given the content of the file at `path`.
     pub(crate) fn of_text(path: &Path, text: &str) -> Result<Self, KubeconfigError> {
-        let options = serde_saphyr::options! { with_snippet: false, coerce_quoted_scalars: true };
+        let options = serde_saphyr::options! { with_snippet: false };
         let file = serde_saphyr::from_str_with_options::<File>(text, options).map_err(|error| {
             let line = error.location().map(|at| at.line()).filter(|line| *line > 0);
             KubeconfigError::NotOne { path: path.into(), line }

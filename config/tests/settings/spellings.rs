@@ -18,6 +18,8 @@ fn a_natural_spelling_gives_the_same_settings_as_the_full_one() {
         (pair("expect: [200-202, '401']"), pair("expect: [200, 201, 202, 401]")),
         (pair("expect: 3XX"), pair("expect: 300-399")),
         (pair("flap: { changes: '5' }"), pair("flap: { changes: 5 }")),
+        (pair("contains: !str 5"), pair("contains: '5'")),
+        (pair("body: { id: 0x1234567890abcdef1234 }"), pair("body: { id: '0x1234567890abcdef1234' }")),
         (pair("method: post"), pair("method: POST")),
         (pair("headers: { x-version: 2, dnt: true }"), pair("headers: { x-version: '2', dnt: 'true' }")),
         (pair("redirects_to: b.test"), pair("redirects_to: [b.test]")),

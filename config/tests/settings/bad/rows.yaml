@@ -308,7 +308,7 @@ key-missing:
   change:
     "    rpo_max: 30m\n": ''
   says:
-    - '12:5: key "rpo_max" is missing: add it'
+    - '39:5: key "rpo_max" is missing: add it'
 key-unknown-and-unlike-any:
   change:
     'mode: confirm': "mode: confirm\ncolour: red"
