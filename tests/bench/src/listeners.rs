@@ -194,7 +194,10 @@ impl Daemon {
             neutral: neutral.addresses[0],
             pairs: (0..pairs).map(probes).collect(),
         };
-        let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
+        // The cost of a handshake depends on the curve.
+        let signing_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let cert = rcgen::CertificateParams::new(["localhost".to_owned()])?.self_signed(&signing_key)?;
+        let made = rcgen::CertifiedKey { cert, signing_key };
         for (name, content) in [
             ("tls.crt", made.cert.pem()),
             ("tls.key", made.signing_key.serialize_pem()),
