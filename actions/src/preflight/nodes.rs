@@ -53,7 +53,7 @@ fn unjudged(pod: &PodSpec) -> Option<CheckResult> {
     let requests =
         |one: &Container| one.resources.as_ref().is_some_and(|all| all.requests.is_some() || all.limits.is_some());
     let all = [
-        (pod.containers.iter().any(requests), "its need for room beside the other pods"),
+        (pod.containers.iter().any(requests), "its requests for CPU and memory"),
         (
             pod.affinity.as_ref().is_some_and(|all| all.pod_affinity.is_some() || all.pod_anti_affinity.is_some()),
             "its affinity to other pods",

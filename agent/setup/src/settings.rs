@@ -267,7 +267,10 @@ impl Settings {
                 .into(),
         );
         line(format!("here: {}", quoted(&self.here)));
-        line(remarked("mode: confirm", "you are asked before a failover; observe takes no snapshots and only alerts"));
+        line(remarked(
+            "mode: confirm",
+            "you are asked before a failover; `observe` takes no snapshots and only alerts",
+        ));
         line("high_availability: { encryption_key: 'file:secrets/exports' }".into());
         line("sites:".into());
         for site in &self.sites {

@@ -73,7 +73,8 @@ pub async fn init(mut wanted: Init, config: &Path, json: bool) -> Outcome {
     announce(&loaded, &line);
     if config.exists() {
         line(&format!(
-            "\nThis machine has {} already. Do not copy over it: use --renew for its accounts.",
+            "\nThis machine has {} already, and the command below would overwrite it. Do not run that command here. \
+             To add a pair, see \"Add another Nexus\" in docs/operations.md. To renew the accounts, use --renew.",
             config.display()
         ));
     }

@@ -29,9 +29,10 @@ pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
              `understudy declare {pair}` shows both sites, and settles which one is active"
         ),
         _ if rules.plan.mirrored && rules.plan.kubernetes => format!(
-            "only `understudy failover {pair} --force --reason after-abandon` continues from there. If something is deployed at the standby \
-             site already, delete it first: quiesce leaves a volume alone that is open. Until that run ends, the rbd-mirror that was stopped \
-             stays so, for every pair that it serves"
+            "only `understudy failover {pair} --force --reason after-abandon` continues from there. If Nexus is deployed at the standby \
+             site already, first delete its custom resource, StatefulSet or Deployment, because the step quiesce can get stuck on a volume \
+             that is in use. Keep its PVC and PersistentVolume: deleting them can destroy the image. Until that run ends, rbd-mirror stays \
+             stopped, for every pair that it serves"
         ),
         _ => format!("only `understudy failover {pair} --force --reason after-abandon` continues from there"),
     }

@@ -131,7 +131,7 @@ fn takeover_gate<T: GateAnswer>(pair: &Facts<'_>) -> T {
     T::of(Gate::Approval, cloned && doubts.is_empty(), || match cloned {
         true if !doubts.is_empty() => format!("only an operator can accept a doubt: {}", Doubt::describe(doubts)),
         true => "the policy allows a takeover on a clone".into(),
-        false => "there is no recent recovery point to clone, and a promotion needs approval".into(),
+        false => "no clone can be used, and a promotion needs approval".into(),
     })
 }
 

@@ -267,7 +267,8 @@ fn abandon_says_what_to_remove_before_another_run_can_succeed() {
                 said.contains("only `understudy failover nexus --force --reason after-abandon` continues"),
                 "{said}"
             );
-            assert_eq!(said.contains("deployed at the standby site already, delete it first"), must_go, "{said}");
+            assert_eq!(said.contains("deployed at the standby site already, first delete"), must_go, "{said}");
+            assert_eq!(said.contains("Keep its PVC and PersistentVolume"), must_go, "{said}");
         }
     }
 }
