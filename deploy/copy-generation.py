@@ -40,7 +40,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("conf", metavar="CEPH.CONF", help="of the standby site")
     parser.add_argument("image", metavar="POOL/IMAGE")
-    parser.add_argument("snapshot", metavar="SNAPSHOT", type=int, help="the ID of the newest mirror snapshot that is copied")
+    parser.add_argument("snapshot", metavar="SNAPSHOT", type=int, help="the ID of the mirror snapshot that the runbook names for your case")
     parser.add_argument("new", metavar="NEW", help="the name of the new image, without its pool")
     arguments = parser.parse_args()
     try:
