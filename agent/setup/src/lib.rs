@@ -64,6 +64,7 @@ use self::settings::Settings;
 use self::sites::Site;
 use self::takeover::Takeover;
 use self::way_in::Way;
+pub use self::workload::title_of;
 use self::workload::{Parts, Workload};
 
 const SETTINGS: &str = "understudy.yaml";

@@ -15,7 +15,7 @@ use crate::ceph::fsid;
 use crate::folder::Folder;
 use crate::site_accounts::Accounts;
 use crate::sites::Site;
-use crate::workload::Workload;
+use crate::workload::{Workload, title_of};
 use crate::{InitOptions, Output, account, workload};
 
 const AUTHORITY: &str = "certificate-authority-data";
@@ -58,7 +58,7 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
         (Ok(site), Err(error)) | (Err(error), Ok(site)) => {
             let in_nexus = InNexus { config: &config, login: wanted.login.as_ref(), folder: &folder, show };
             for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
-                let found = find_workload(&site, pair).await?;
+                let found = find_workload(&site, &config, pair).await?;
                 let (missing, _) = in_nexus.renew(pair, &[(&site, &found)]).await?;
                 missing.iter().for_each(|what| show(&format!("missing      {what}")));
             }
@@ -72,7 +72,7 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
     let (mut missing, mut serves_here) = (Vec::new(), false);
     for pair in config.pairs.iter().filter(|pair| pair.purpose().is_failover()) {
         // After a failover Nexus may exist at both sites, or only at the one that is named as the standby.
-        let found = futures::try_join!(find_workload(&active, pair), find_workload(&standby, pair))?;
+        let found = futures::try_join!(find_workload(&active, &config, pair), find_workload(&standby, &config, pair))?;
         let (site, workload) = match &found {
             (Some(workload), _) => (&active, workload),
             (None, Some(workload)) => (&standby, workload),
@@ -101,11 +101,16 @@ pub async fn renew(wanted: InitOptions, show: &dyn Fn(&str)) -> Result<Output> {
 }
 
 /// The Nexus of `pair` at `site`, if it exists there.
-async fn find_workload(site: &Site, pair: &Pair) -> Result<Option<Workload>> {
-    let title = format!("{}/{}", pair.namespace.as_deref().unwrap_or_default(), pair.name);
-    let mut all = workload::all(&site.cluster, Some(&title)).await?;
+///
+/// A patch may give it another name at the standby site. So any Nexus of its namespace counts, except the Nexus of another pair.
+async fn find_workload(site: &Site, config: &Config, pair: &Pair) -> Result<Option<Workload>> {
+    let title = title_of(pair);
+    let of_pairs: Vec<String> = config.pairs.iter().filter_map(title_of).collect();
+    let is_named = |one: &Workload| title == Some(one.title());
+    let mut all = workload::all(&site.cluster, title.as_deref()).await?;
     all.retain(|one| Some(&one.namespace) == pair.namespace.as_ref());
-    Ok(all.into_iter().min_by_key(|one| one.name != pair.name))
+    all.retain(|one| is_named(one) || !of_pairs.contains(&one.title()));
+    Ok(all.into_iter().min_by_key(|one| !is_named(one)))
 }
 
 /// What the daemon has in Nexus.
@@ -265,6 +270,28 @@ fn with_monitors<'a>(old: &'a str, fresh: &str) -> Option<(String, &'a str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::{Clusters, put};
+
+    #[tokio::test]
+    async fn a_pair_finds_its_own_nexus_in_a_namespace_with_two() {
+        let clusters = Clusters::start().await;
+        let mut first = clusters.gz.object("Deployment", "tools", "nexus").unwrap();
+        first["metadata"] = serde_json::json!({});
+        put(&clusters.sh, ["v1", "Namespace", "", "tools"], serde_json::json!({}));
+        for kube in [&clusters.gz, &clusters.sh] {
+            put(kube, ["apps/v1", "Deployment", "tools", "first"], first.clone());
+        }
+        let config = settings_of(&clusters, &[("first", "first"), ("tools-nexus", "nexus")]);
+        let [gz, sh] = clusters.sites([""; 2]).await;
+
+        let found = async |site, pair: usize| {
+            find_workload(site, &config, &config.pairs[pair]).await.unwrap().map(|workload| workload.name)
+        };
+
+        assert_eq!(found(&gz, 1).await.as_deref(), Some("nexus"), "the pair has another name than its Nexus");
+        assert_eq!(found(&sh, 1).await, None, "only the other pair has moved");
+        assert_eq!(found(&sh, 0).await.as_deref(), Some("first"));
+    }
 
     #[test]
     fn a_renewed_kubeconfig_keeps_the_address_that_its_user_has_written() {
@@ -295,5 +322,27 @@ mod tests {
         assert_eq!(renewed("10.0.0.1,10.0.0.2"), Some(conf("[v2:10.0.0.4:3300/0]")));
         assert_eq!(renewed("10.0.0.4:3300"), None);
         assert_eq!(renewed("mon.example.org"), None);
+    }
+
+    /// - `pairs`: the name of each pair, and the name of its Deployment in the namespace `tools`.
+    fn settings_of(clusters: &Clusters, pairs: &[(&str, &str)]) -> Config {
+        let directory = clusters.directory.path();
+        let mut text = "here: sh\nsites:\n".to_owned();
+        for (site, address) in [("gz", "10.1.0.20"), ("sh", "10.2.0.20")] {
+            let access = format!("cluster: {{ kubeconfig: {site}.kubeconfig }}, ceph: {{ config: {site}.conf }}");
+            text.extend([format!("  {site}: {{ nexus: {address}, {access} }}\n")]);
+        }
+        text.push_str("pairs:\n");
+        for (pair, name) in pairs {
+            let manifest = format!("{{ apiVersion: apps/v1, kind: Deployment, metadata: {{ name: {name} }} }}");
+            std::fs::write(directory.join(format!("{pair}.yaml")), manifest).unwrap();
+            text.extend([format!(
+                "  - {{ name: {pair}, nexus: {{ resource: tools/{name}, url: 'https://{name}.example.net' }}, \
+                 deploy: {{ manifest: {pair}.yaml }}, storage: {{ rbd: {{ images: [block/{name}] }} }}, \
+                 route: [{{ webhook: 'https://lb.example.net/{name}' }}] }}\n"
+            )]);
+        }
+        std::fs::write(directory.join("understudy.yaml"), text).unwrap();
+        Config::load(&directory.join("understudy.yaml")).unwrap().config
     }
 }

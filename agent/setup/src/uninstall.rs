@@ -297,19 +297,6 @@ impl Removal {
 }
 
 async fn workload_at(site: &Site, pair: &Pair) -> Result<Option<Workload>> {
-    let title = resource_of(pair)?;
+    let title = workload::resource_of(pair)?;
     Ok(workload::all(&site.cluster, Some(&title)).await?.into_iter().find(|one| one.title() == title))
-}
-
-/// `NAMESPACE/NAME` of the resource that the pair would deploy. Its name differs from the pair's if that was taken.
-///
-/// # Errors
-/// If the pair deploys none, or its manifest cannot be read.
-pub fn resource_of(pair: &Pair) -> Result<String> {
-    let (namespace, deploy) = pair.namespace.as_ref().zip(pair.deploy.as_ref()).context("the pair deploys no Nexus")?;
-    let file = deploy.manifest.display().to_string();
-    let text = std::fs::read(&deploy.manifest).with_context(|| format!("{file} cannot be read"))?;
-    let manifests = understudy_actions::manifest::read_bytes(&file, &text)?;
-    let resource = manifests.iter().find(|one| ["Nexus", "StatefulSet", "Deployment"].contains(&one.kind.as_str()));
-    Ok(format!("{namespace}/{}", resource.map_or(&pair.name, |one| &one.name)))
 }

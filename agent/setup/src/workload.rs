@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 use understudy_actions::bundle::is_in_each_namespace;
 use understudy_actions::ceph_csi;
@@ -14,6 +14,7 @@ use understudy_actions::manifest::Manifest;
 use understudy_actions::references::nexus_container::{self, evidence, is_nexus};
 use understudy_actions::references::{is_built_in, is_part_of, is_pod_of};
 use understudy_actions::related::{self, Need};
+use understudy_config::Pair;
 use url::Url;
 
 use crate::cluster::{Cluster, name_of};
@@ -129,6 +130,24 @@ fn workload(mut object: Value, group: &str, version: &str, kind: &str, plural: &
     let (namespace, name) =
         (text(&object, "/metadata/namespace")?.to_owned(), text(&object, "/metadata/name")?.to_owned());
     Some(Workload { namespace, name, group: group.into(), plural: plural.into(), object })
+}
+
+/// `NAMESPACE/NAME` of the pair's Nexus: as its manifest says, or by the name of the pair if there is no manifest to read.
+pub fn title_of(pair: &Pair) -> Option<String> {
+    resource_of(pair).ok().or_else(|| Some(format!("{}/{}", pair.namespace.as_ref()?, pair.name)))
+}
+
+/// `NAMESPACE/NAME` of the resource that the pair would deploy. Its name differs from the pair's if that was taken.
+///
+/// # Errors
+/// If the pair deploys none, or its manifest cannot be read.
+pub fn resource_of(pair: &Pair) -> Result<String> {
+    let (namespace, deploy) = pair.namespace.as_ref().zip(pair.deploy.as_ref()).context("the pair deploys no Nexus")?;
+    let file = deploy.manifest.display().to_string();
+    let text = std::fs::read(&deploy.manifest).with_context(|| format!("{file} cannot be read"))?;
+    let manifests = understudy_actions::manifest::read_bytes(&file, &text)?;
+    let resource = manifests.iter().find(|one| ["Nexus", "StatefulSet", "Deployment"].contains(&one.kind.as_str()));
+    Ok(format!("{namespace}/{}", resource.map_or(&pair.name, |one| &one.name)))
 }
 
 /// The claims that a pod with `spec` mounts.

@@ -7,7 +7,8 @@ use anyhow::{Context as _, anyhow};
 use understudy_config::{Config, Loaded, Pair, Span};
 use understudy_core::{DurablePair, PairName, Record};
 use understudy_setup::ask::Prompter;
-use understudy_setup::uninstall::{Plan, Removal, Unfinished, resource_of};
+use understudy_setup::title_of;
+use understudy_setup::uninstall::{Plan, Removal, Unfinished};
 use understudy_words::text::one_line;
 
 use super::arguments::Uninstall;
@@ -50,9 +51,7 @@ pub async fn uninstall(wanted: Uninstall, mut loaded: Option<Loaded>, settings: 
                 remark(&format!("{} does not exist: looking for what an unfinished init has made", settings.display()));
             }
             let pairs = loaded.iter().flat_map(|loaded| &loaded.config.pairs);
-            let by_name = |pair: &Pair| Some(format!("{}/{}", pair.namespace.as_ref()?, pair.name));
-            let pairs =
-                pairs.map(|pair| (pair.name.clone(), resource_of(pair).ok().or_else(|| by_name(pair)))).collect();
+            let pairs = pairs.map(|pair| (pair.name.clone(), title_of(pair))).collect();
             let wanted = Unfinished { nexus, url, ca, directory: DEFAULT_DIRECTORY.into(), pairs };
             Box::pin(Removal::open_unfinished(&wanted, &sites, login, &prompter)).await?
         }
