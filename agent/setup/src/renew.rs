@@ -6,6 +6,7 @@
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
+use understudy_actions::references::is_made_for;
 use understudy_clients::rbd::monitors::mon_host;
 use understudy_config::{Cluster, Config, Nexus, Pair, Place, RouteTarget, SecretRef};
 
@@ -109,7 +110,10 @@ async fn find_workload(site: &Site, config: &Config, pair: &Pair) -> Result<Opti
     let is_named = |one: &Workload| title == Some(one.title());
     let mut all = workload::all(&site.cluster, title.as_deref()).await?;
     all.retain(|one| Some(&one.namespace) == pair.namespace.as_ref());
-    all.retain(|one| is_named(one) || !of_pairs.contains(&one.title()));
+    let (of_others, mut all): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|one| !is_named(one) && of_pairs.contains(&one.title()));
+    // The StatefulSet that an operator has made for another pair looks like a Nexus too.
+    all.retain(|one| is_named(one) || !of_others.iter().any(|other| is_made_for(&one.object, &other.object)));
     Ok(all.into_iter().min_by_key(|one| !is_named(one)))
 }
 
@@ -269,6 +273,8 @@ fn with_monitors<'a>(old: &'a str, fresh: &str) -> Option<(String, &'a str)> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::testing::{Clusters, put};
 
@@ -276,8 +282,8 @@ mod tests {
     async fn a_pair_finds_its_own_nexus_in_a_namespace_with_two() {
         let clusters = Clusters::start().await;
         let mut first = clusters.gz.object("Deployment", "tools", "nexus").unwrap();
-        first["metadata"] = serde_json::json!({});
-        put(&clusters.sh, ["v1", "Namespace", "", "tools"], serde_json::json!({}));
+        first["metadata"] = json!({});
+        put(&clusters.sh, ["v1", "Namespace", "", "tools"], json!({}));
         for kube in [&clusters.gz, &clusters.sh] {
             put(kube, ["apps/v1", "Deployment", "tools", "first"], first.clone());
         }
@@ -291,6 +297,23 @@ mod tests {
         assert_eq!(found(&gz, 1).await.as_deref(), Some("nexus"), "the pair has another name than its Nexus");
         assert_eq!(found(&sh, 1).await, None, "only the other pair has moved");
         assert_eq!(found(&sh, 0).await.as_deref(), Some("first"));
+    }
+
+    #[tokio::test]
+    async fn the_workload_that_an_operator_has_made_for_another_pair_is_not_taken() {
+        let clusters = Clusters::start().await;
+        clusters.gz.serve_known_custom_resources();
+        let resource = json!({ "spec": { "helmValues": {} } });
+        put(&clusters.gz, ["operator.alaudadevops.io/v1alpha1", "Nexus", "tools", "first"], resource);
+        let mut made = clusters.gz.object("Deployment", "tools", "nexus").unwrap();
+        made["metadata"] = json!({ "labels": { "app.kubernetes.io/instance": "first" } });
+        put(&clusters.gz, ["apps/v1", "Deployment", "tools", "nexus"], made);
+        let config = settings_of(&clusters, &[("first", "first"), ("moved", "moved")]);
+        let [gz, _] = clusters.sites([""; 2]).await;
+
+        let found = find_workload(&gz, &config, &config.pairs[1]).await.unwrap();
+
+        assert_eq!(found.map(|workload| workload.name), None);
     }
 
     #[test]
