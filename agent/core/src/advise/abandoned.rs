@@ -31,8 +31,8 @@ pub(crate) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> String {
         _ if rules.plan.mirrored && rules.plan.kubernetes => format!(
             "only `understudy failover {pair} --force --reason after-abandon` continues from there. If Nexus is deployed at the standby \
              site already, first delete its custom resource, StatefulSet or Deployment, because the step quiesce can get stuck on a volume \
-             that is in use. Keep its PVC and PersistentVolume: deleting them can destroy the image. Until that run ends, rbd-mirror stays \
-             stopped, for every pair that it serves"
+             that is in use. Keep its PVC and PersistentVolume: deleting them can destroy the image. If the abandoned run has left \
+             rbd-mirror stopped, it copies nothing for any pair until the new run starts it"
         ),
         _ => format!("only `understudy failover {pair} --force --reason after-abandon` continues from there"),
     }

@@ -52,8 +52,8 @@ fn report_fenced(pair: &mut Effects<'_>, writes: Writes) {
     let remote = pair.site(Site::Remote);
     let effect = if writes == Writes::Refused { "was made read-only" } else { "stopped answering" };
     let message = format!(
-        "{remote} could take writes after the service had moved, and is now fenced: its Nexus {effect}. Files that were uploaded \
-         to {remote} meanwhile were not copied"
+        "{remote} could take writes after the service had moved, and is now fenced: its Nexus {effect}. If files were uploaded \
+         to {remote} meanwhile, they were not copied"
     );
     pair.page(PageKind::Warning, message);
 }
