@@ -539,11 +539,8 @@ pub async fn state_restored(directory: PathBuf, console: Console) -> anyhow::Res
     let has_moved = |r: &Record| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. });
     second.until("it knows that west is active", has_moved).await?;
 
-    restore(&rehearsal, &backup)?;
-    for old in &backup {
-        let name = old["metadata"]["name"].as_str().unwrap_or_default();
-        until_secret(&rehearsal, name, |secret| secret["data"] != old["data"]).await?;
-    }
+    let replaced = tokio::time::timeout(SOON, each_restore_is_replaced(&rehearsal, &backup));
+    replaced.await.context("the leader does not replace restored Secrets by itself")??;
     second.stop().await?;
     first.stop().await?;
     restore(&rehearsal, &backup)?;
@@ -569,6 +566,21 @@ pub async fn state_restored(directory: PathBuf, console: Console) -> anyhow::Res
     ensure!(log.contains("that replica empty does not know"), "{log}");
     b_serves(&rehearsal).await?;
     Ok(Table::of(&[], None))
+}
+
+/// Restores `backup`, and waits until the leader has stored its own state again.
+///
+/// The leader's next routine write would also replace the backup. So this is repeated more often than the leader writes for other reasons.
+async fn each_restore_is_replaced(rehearsal: &Rehearsal, backup: &[Value]) -> anyhow::Result<()> {
+    const RESTORES: usize = 20;
+    for _ in 0..RESTORES {
+        restore(rehearsal, backup)?;
+        for old in backup {
+            let name = old["metadata"]["name"].as_str().unwrap_or_default();
+            until_secret(rehearsal, name, |secret| secret["data"] != old["data"]).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Waits until the state of the rehearsal's pair has the label of `group`.
