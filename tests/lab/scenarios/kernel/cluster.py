@@ -13,6 +13,8 @@ ADDRESSES = {"gz": "127.0.0.2", "sh": "127.0.0.3", "public": "127.0.0.4", "route
 RUNNING: set[str] = set()
 # What the servers answer, by path. The route is one of them.
 FILES: dict[str, bytes] = {}
+# A return is refused without the repository for its last upload.
+REPOSITORIES = json.dumps([{"name": "dr-canary", "format": "raw", "type": "hosted"}]).encode()
 
 
 def route_to(site: str) -> None:
@@ -36,7 +38,7 @@ class Nexus(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         path = self.path.partition("?")[0].removeprefix("/service/rest/v1/")
-        known = {"status": b"", "status/writable": b"", "repositories": b"[]", "blobstores": b"[]"} | FILES
+        known = {"status": b"", "status/writable": b"", "repositories": REPOSITORIES, "assets": b'{"items": []}', "blobstores": b"[]"} | FILES
         self.answer(200 if path in known else 404, known.get(path, b""))
 
     def do_PUT(self) -> None:
