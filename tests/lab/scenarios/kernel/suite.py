@@ -90,11 +90,33 @@ def restart(pair: Pair, _kind: str) -> None:
     assert pair.watch() == address and pair.until_judged() == "equal" and pair.gap() is None
 
 
+# Delays the first snapshot that the kept connection takes. It fails the later ones, so that the daemon starts `rbd` for them.
+SLOW_CONNECTION = """
+import ctypes, pathlib, time
+find, survived = ctypes.CDLL.__getitem__, pathlib.Path(__file__).with_name("connection-survived")
+
+def take_snapshot(library, *arguments):
+    assert not survived.exists()
+    time.sleep(15)
+    assert find(library, "rbd_snap_create")(*arguments) == 0
+    survived.touch()
+    return 0
+
+ctypes.CDLL.__getitem__ = lambda library, name: (lambda *rest: take_snapshot(library, *rest)) if name == "rbd_snap_create" else find(library, name)
+"""
+
+
 def slow_call(pair: Pair, _kind: str) -> None:
-    """A snapshot takes longer than `storage.rbd.timeout`, and is not killed."""
+    """A snapshot takes longer than `storage.rbd.timeout`, and is not killed: first over the kept connection, and then by `rbd`."""
     assert pair.until_judged() == "equal"
-    pair.write("before-rbd", f'case "$*" in *"snap create"*) sleep 15; touch {pair.folder}/survived;; esac\n')
-    until("the slow call has ended by itself", (pair.folder / "survived").exists, 90)
+    slow = Path(pair.write("slow/sitecustomize.py", SLOW_CONNECTION)).parent
+    pair.write("before-python3", f"export PYTHONPATH={slow}\n")
+    # The connection that runs now has not read those files.
+    pair.stop(signal.SIGTERM)
+    pair.start()
+    until("the slow request has ended by itself", (slow / "connection-survived").exists, 120)
+    pair.write("before-rbd", f'case "$*" in *"snap create"*) sleep 15; touch {slow}/program-survived;; esac\n')
+    until("the slow call has ended by itself", (slow / "program-survived").exists, 90)
     assert pair.until_judged() == "equal" and not pair.writer.errors
 
 
