@@ -44,7 +44,7 @@ use clap::{CommandFactory, FromArgMatches};
 use client::Endpoint;
 use outcome::{Exit, Failure, Outcome, print_json, remark, say};
 use understudy_actions::promote_supervisor;
-use understudy_clients::tls::{RootsIn, explained};
+use understudy_clients::text::chain;
 use understudy_config::{Config, LoadError, Loaded, LogFormat, Severity};
 use understudy_core::{Purpose, millis};
 use understudy_scenario::forecast::forecast;
@@ -104,7 +104,7 @@ fn ended(json: bool, outcome: Outcome) -> ExitCode {
     match outcome {
         Ok(exit) => exit.into(),
         Err(Failure { exit, error }) => {
-            let error = explained(format!("{error:#}"), error.as_ref(), RootsIn::Settings);
+            let error = chain(error.as_ref());
             eprintln!("understudy: {}", understudy_words::text::printable(&translated(&for_people(&error))));
             if json && matches!(exit, Exit::Refused | Exit::Usage) {
                 print_verbatim(&serde_json::json!({ "error": error }).to_string());

@@ -16,6 +16,7 @@ use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
 use tokio::time::{Instant, timeout};
 use understudy_clients::clock::{self, since_boot};
+use understudy_clients::text::chain;
 
 use crate::k8s::call::{get, send_once};
 use crate::{Permit, StepError};
@@ -365,7 +366,7 @@ impl LeaseHolder {
 
 async fn call<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, String> {
     let answer = timeout(CALL, call).await.map_err(|_| format!("no answer within {CALL:?}"))?;
-    answer.map_err(|error| error.to_string())
+    answer.map_err(|error| chain(&error))
 }
 
 /// The fields that are read from a lease; for [`crate::fuzzing`].

@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::{Container, Pod};
 use kube::api::AttachParams;
 use kube::{Api, ResourceExt};
 use tokio::io::AsyncReadExt;
+use understudy_clients::text::chain;
 
 use crate::k8s::call::shortened;
 use crate::k8s::pods;
@@ -44,7 +45,7 @@ impl<'p> Shell<'p> {
             AttachParams { container: Some(self.container.name.clone()), stdin: false, ..AttachParams::default() };
         let pods: Api<Pod> = Api::namespaced(client.clone(), &self.pod.namespace().unwrap_or_default());
         let started = pods.exec(&self.pod.name_any(), command, &params).await;
-        let mut process = started.map_err(|error| shortened(&error.to_string()))?;
+        let mut process = started.map_err(|error| shortened(&chain(&error)))?;
         let (mut out, mut err) = (process.stdout().ok_or("no output")?, process.stderr().ok_or("no output")?);
         let status = process.take_status().ok_or("no status")?;
         let (mut written, mut words) = (Vec::new(), Vec::new());

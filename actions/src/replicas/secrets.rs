@@ -13,6 +13,7 @@ use kube::api::{ListParams, ObjectMeta, PostParams, WatchParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, ResourceExt};
 use tokio::time::timeout;
+use understudy_clients::text::chain;
 use understudy_config::SecretRef;
 
 use crate::manifests::sealed;
@@ -131,7 +132,7 @@ impl SecretStore {
         };
         let changes = watcher(self.api(), config).touched_objects();
         let changes = changes.take_while(move |change| std::future::ready(!change.as_ref().is_err_and(is_rejected)));
-        changes.map_ok(Stored::from).map_err(|error| error.to_string())
+        changes.map_ok(Stored::from).map_err(|error| chain(&error))
     }
 
     /// Writes `content` if the Secret still has `version`; none = if it does not exist. Returns the new version.
@@ -211,7 +212,7 @@ impl SecretStore {
                 status.message.lines().next().unwrap_or_default(),
                 self.namespace
             )),
-            error => StoreError::Unavailable(error.to_string()),
+            error => StoreError::Unavailable(chain(&error)),
         })
     }
 }

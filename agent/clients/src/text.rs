@@ -37,7 +37,14 @@ pub fn chain(error: &(dyn Error + 'static)) -> String {
         .map(ToString::to_string)
         // Some errors repeat their source in their own text.
         .fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") });
-    explained(text, error, RootsIn::Settings)
+    explained(without_dump(text, error), error, RootsIn::Settings)
+}
+
+/// `kube` prints the refusal of an API server three times, once as a Rust structure. This leaves its code, reason and message.
+fn without_dump(text: String, error: &(dyn Error + 'static)) -> String {
+    let Some(refusal @ kube::Error::Api(status)) = cause::<kube::Error>(error) else { return text };
+    let code = format!("{} {}", status.code, status.reason);
+    text.replace(&format!("{refusal}: {status}"), &format!("{}: {}", code.trim_end(), status.message))
 }
 
 #[cfg(test)]
@@ -52,5 +59,23 @@ mod tests {
         assert!(long.ends_with("ä…"));
         assert_eq!(long.chars().count(), LONGEST);
         assert_eq!(brief("short"), "short");
+    }
+
+    #[test]
+    fn a_refusal_of_an_api_server_is_told_once_in_words() {
+        #[derive(Debug, thiserror::Error)]
+        enum Wrapped {
+            #[error("failed to read")]
+            Beside(#[source] kube::Error),
+            #[error("failed to watch: {0}")]
+            Repeating(#[source] kube::Error),
+        }
+        let refusal = |code, reason| {
+            kube::Error::Api(Box::new(kube::core::Status::failure("not for you", reason).with_code(code)))
+        };
+
+        assert_eq!(chain(&refusal(500, "")), "500: not for you");
+        assert_eq!(chain(&Wrapped::Beside(refusal(403, "Forbidden"))), "failed to read: 403 Forbidden: not for you");
+        assert_eq!(chain(&Wrapped::Repeating(refusal(410, "Gone"))), "failed to watch: 410 Gone: not for you");
     }
 }

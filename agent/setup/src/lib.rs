@@ -48,6 +48,7 @@ use understudy_actions::manifest::Manifest;
 use understudy_actions::references::{is_built_in, isolated_labels, neighbours, pin_image};
 use understudy_actions::related::{Stage, other_workload};
 use understudy_clients::nexus::NexusApi;
+use understudy_clients::text::chain;
 use understudy_config::TsigKey;
 use understudy_config::{ConnectTo, Destination, Place};
 use url::{Host, Url};
@@ -185,8 +186,11 @@ async fn set_up_pair(
         Ok(active) => active,
         Err(why) => return Ok((offline::set_up(wanted, prompter, &why, show).await?, Vec::new())),
     };
-    let mut standby =
-        standby.inspect_err(|error| missing.push(format!("{} is out of reach: {error:#}", wanted.standby.name))).ok();
+    let mut standby = standby
+        .inspect_err(|error| {
+            missing.push(format!("{} is out of reach: {}", wanted.standby.name, chain(error.as_ref())))
+        })
+        .ok();
     if let Some(standby) = &standby {
         active.refuse_same(standby).await?;
     }

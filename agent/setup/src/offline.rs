@@ -3,6 +3,7 @@
 //! Running `init` again when the site is back completes the files. Start reading at [`set_up`].
 
 use anyhow::{Result, bail};
+use understudy_clients::text::chain;
 
 use crate::ask::Prompter;
 use crate::route::RouteOptions;
@@ -21,12 +22,12 @@ pub async fn set_up(
     why: &anyhow::Error,
     show: &dyn Fn(&str),
 ) -> Result<Output> {
-    let there = wanted.active.name.clone();
-    show(&format!("{there} is out of reach: {why:#}"));
+    let (there, why) = (wanted.active.name.clone(), chain(why.as_ref()));
+    show(&format!("{there} is out of reach: {why}"));
     let known =
         [&wanted.active, &wanted.standby].map(|access| wanted.directory.join(&access.name).join("understudy.yaml"));
     if let Some(settings) = known.iter().find(|path| path.exists()) {
-        bail!("{there} is out of reach: {why:#}. {} stays as it is", settings.display());
+        bail!("{there} is out of reach: {why}. {} stays as it is", settings.display());
     }
     let resource = match wanted.nexus.take() {
         Some(name) => Some(name),
@@ -38,7 +39,7 @@ pub async fn set_up(
     };
     let (Some(resource), Some(url)) = (resource, url) else {
         bail!(
-            "{there} is out of reach: {why:#}. To prepare the files without it, use --nexus NAMESPACE/NAME and --url URL"
+            "{there} is out of reach: {why}. To prepare the files without it, use --nexus NAMESPACE/NAME and --url URL"
         );
     };
     let mut missing = vec![format!(

@@ -7,6 +7,7 @@ use kube::api::{AttachParams, ListParams};
 use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 use understudy_clients::process::{Answer, Exit};
+use understudy_clients::text::chain;
 
 use crate::cluster::Cluster;
 use crate::workload::Volume;
@@ -98,7 +99,8 @@ impl Toolbox {
     pub async fn run(&self, words: Vec<String>) -> Result<Answer> {
         let lost = || format!("the connection to pod {} was lost", self.name);
         let words: Vec<String> = ["sh", "-c", KEEP_ALIVE, "sh"].map(String::from).into_iter().chain(words).collect();
-        let mut process = self.pods.exec(&self.name, words, &AttachParams::default()).await?;
+        let started = self.pods.exec(&self.name, words, &AttachParams::default()).await;
+        let mut process = started.map_err(|error| anyhow::Error::msg(chain(&error)))?;
         let mut out = process.stdout().with_context(lost)?;
         let mut err = process.stderr().with_context(lost)?;
         let status = process.take_status().with_context(lost)?;

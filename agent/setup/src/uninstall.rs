@@ -21,6 +21,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use understudy_actions::canary_files;
 use understudy_clients::rbd::mirroring::default_interval;
+use understudy_clients::text::chain;
 use understudy_config::{Config, Pair, Place};
 
 use self::leases::Leases;
@@ -141,7 +142,9 @@ impl Removal {
             }
         }
         let nexus = wanted.log_in((&sites[0], to_active), (&workload, &parts), login).await;
-        let nexus = nexus.inspect_err(|error| unread.push(format!("what init has made in Nexus: {error:#}"))).ok();
+        let nexus = nexus
+            .inspect_err(|error| unread.push(format!("what init has made in Nexus: {}", chain(error.as_ref()))))
+            .ok();
         Ok(Self { sites, subject: wanted.subject(&workload, &parts.volumes), nexus, unread })
     }
 
