@@ -33,6 +33,12 @@ pub(super) fn remedy(situation: &Situation<'_>) -> Advice {
             let text = "A restore takes Nexus back to a recovery point";
             Advice::wait(Until::RunEnds, text).see(status(situation)).named("restoring")
         }
+        // Waiting cures only what a start causes.
+        (Site::Remote, Activity::Restarting, false) | (Site::Remote, Activity::Restored, _)
+            if !has_no_other_fault(situation) =>
+        {
+            at_other_site(situation)
+        }
         (Site::Remote, Activity::Restarting, false) => {
             let text = "Wait: the daemon had stopped Nexus, and starts it again";
             Advice::wait(Until::NexusStarts, text).named("restarting")

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use understudy_core::*;
 
+use crate::causes::show;
 use crate::common::*;
 
 type Change = fn(&mut World);
@@ -140,6 +141,23 @@ fn a_restore_that_is_cancelled_starts_nexus_again() {
         assert!(matches!(ending(&world), Some(Ending::Stopped { .. })));
         assert!(world.run_state().is_done(Step::StartUp) && !world.run_state().was_begun(Step::Overwrite));
     }
+}
+
+#[test]
+fn a_fault_right_after_a_restore_gets_its_remedy_and_a_slow_start_does_not() {
+    let mut world = restoring(Step::StartUp);
+    world.play_until(None);
+    world.sees.web = DOWN;
+    let pod = Some(PodReading { fault: Some(PodFault::Restarting), ..PodReading::default() });
+
+    show(&mut world, &HealthReading { pod, ..HealthReading::default() }, 70);
+    let alert = world.durable().alert(Problem::Outage).unwrap();
+    assert!(alert.advice.contains("a restore has just started Nexus"), "{alert:?}");
+    show(&mut world, &HealthReading { logged: Some(LoggedFault::OutOfHeap), ..HealthReading::default() }, 70);
+
+    assert_eq!(world.view().protection.action.act(), Some(&Act::RaiseMemory { site: Site::Remote }));
+    let alert = world.durable().alert(Problem::Outage).unwrap();
+    assert!(alert.cause.contains("Java memory"), "{alert:?}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use understudy_core::*;
 
+use crate::causes::show;
 use crate::common::*;
 
 #[test]
@@ -155,6 +156,23 @@ fn a_marked_copy_is_never_promoted_however_old_the_recovery_point_is() {
     world.fail(Step::Clone, Failure::Permanent);
     clean_up(&mut world);
     assert_eq!(world.request(), None);
+}
+
+#[test]
+fn a_fault_right_after_a_restart_by_the_daemon_gets_its_remedy() {
+    let mut world = interrupted_restore();
+    world.restart();
+    world.sees = Sees { web: DOWN, ..ALIVE };
+    for _ in 0..60 {
+        read(&mut world, VolumeState::Mirrored);
+        world.play_until(None);
+        world.second();
+    }
+    assert!(world.view().protection.action.act().is_none(), "it waits for the start");
+
+    show(&mut world, &HealthReading { logged: Some(LoggedFault::OutOfHeap), ..HealthReading::default() }, 5);
+
+    assert_eq!(world.view().protection.action.act(), Some(&Act::RaiseMemory { site: Site::Remote }));
 }
 
 #[test]
