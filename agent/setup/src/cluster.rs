@@ -129,6 +129,12 @@ impl Cluster {
         match self.client.request::<Value>(request).await {
             Ok(found) => Ok(Some(found)),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+            Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => {
+                Err(kube::Error::Api(status)).context(format!(
+                    "{} refuses this login. Use the kubeconfig of a cluster administrator. Its answer",
+                    self.server
+                ))
+            }
             Err(error) => Err(error).with_context(|| format!("{} does not answer {path}", self.server)),
         }
     }

@@ -188,7 +188,7 @@ async fn set_up_pair(
     };
     let mut standby = standby
         .inspect_err(|error| {
-            missing.push(format!("{} is out of reach: {}", wanted.standby.name, chain(error.as_ref())));
+            missing.push(format!("{} cannot be read: {}", wanted.standby.name, chain(error.as_ref())));
         })
         .ok();
     if let Some(standby) = &standby {

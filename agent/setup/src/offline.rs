@@ -12,7 +12,7 @@ use crate::{InitOptions, Output, ask, exports_key, leave_endpoint, write};
 
 /// Writes settings without a volume, which `understudy check` then asks for.
 ///
-/// - `why`: why the active site does not answer.
+/// - `why`: why the active site cannot be read.
 ///
 /// # Errors
 /// If `--nexus` is not given, or files cannot be written.
@@ -23,11 +23,11 @@ pub async fn set_up(
     show: &dyn Fn(&str),
 ) -> Result<Output> {
     let (there, why) = (wanted.active.name.clone(), chain(why.as_ref()));
-    show(&format!("{there} is out of reach: {why}"));
+    show(&format!("{there} cannot be read: {why}"));
     let known =
         [&wanted.active, &wanted.standby].map(|access| wanted.directory.join(&access.name).join("understudy.yaml"));
     if let Some(settings) = known.iter().find(|path| path.exists()) {
-        bail!("{there} is out of reach: {why}. {} stays as it is", settings.display());
+        bail!("{there} cannot be read: {why}. {} stays as it is", settings.display());
     }
     let resource = match wanted.nexus.take() {
         Some(name) => Some(name),
@@ -39,12 +39,12 @@ pub async fn set_up(
     };
     let (Some(resource), Some(url)) = (resource, url) else {
         bail!(
-            "{there} is out of reach: {why}. To prepare the files without it, use --nexus NAMESPACE/NAME and --url URL"
+            "{there} cannot be read: {why}. To prepare the files without it, use --nexus NAMESPACE/NAME and --url URL"
         );
     };
     let mut missing = vec![format!(
-        "what must be read from {there}: the volumes, the exported objects and the accounts there. Run this again when it answers, or follow \
-         docs/manual-setup.md"
+        "what must be read from {there}: the volumes, the exported objects and the accounts there. Run this again when it can be read, or \
+         follow docs/manual-setup.md"
     )];
     let host = url.host_str().unwrap_or_default().to_owned();
     let offered = RouteOptions { new_endpoint: resource.replace('/', "/understudy-"), ..RouteOptions::default() };
@@ -65,6 +65,7 @@ mod tests {
 
     use super::*;
     use crate::Access;
+    use crate::testing::Clusters;
 
     fn wanted(directory: &Path, nexus: Option<&str>) -> InitOptions {
         let access = |name: &str, address: &str| Access {
@@ -119,6 +120,23 @@ mod tests {
         let refused = crate::set_up(wanted(directory.path(), None), &Prompter::new(true), &|_| ()).await;
 
         let why = format!("{:#}", refused.err().expect("nobody knows which"));
-        assert!(why.contains("gz is out of reach") && why.contains("--nexus NAMESPACE/NAME"), "{why}");
+        assert!(why.contains("gz cannot be read") && why.contains("--nexus NAMESPACE/NAME"), "{why}");
+    }
+
+    #[tokio::test]
+    async fn a_refused_login_is_not_called_an_outage() {
+        let clusters = Clusters::start().await;
+        let without_rights = clusters.gz.add_user("developer", Vec::new());
+
+        for (token, answer) in [(without_rights.as_str(), "403 Forbidden"), ("expired", "401 Unauthorized")] {
+            let wanted = InitOptions { nexus: None, ..clusters.options("tools") };
+            std::fs::write(&wanted.active.kubeconfig, clusters.gz.kubeconfig_of(token)).unwrap();
+
+            let refused = crate::set_up(wanted, &Prompter::new(true), &|_| ()).await;
+
+            let why = format!("{:#}", refused.err().expect("gz shows nothing"));
+            assert!(why.contains(&format!("Its answer: {answer}")), "{why}");
+            assert!(why.contains("kubeconfig of a cluster administrator") && !why.contains("does not answer"), "{why}");
+        }
     }
 }
