@@ -43,8 +43,14 @@ pub fn chain(error: &(dyn Error + 'static)) -> String {
 /// `kube` prints the refusal of an API server three times, once as a Rust structure. This leaves its code, reason and message.
 fn without_dump(text: String, error: &(dyn Error + 'static)) -> String {
     let Some(refusal @ kube::Error::Api(status)) = cause::<kube::Error>(error) else { return text };
-    let code = format!("{} {}", status.code, status.reason);
-    text.replace(&format!("{refusal}: {status}"), &format!("{}: {}", code.trim_end(), status.message))
+    // That is kube's own reason for an answer without JSON, such as the error page of a proxy.
+    let (reason, message) = match status.reason.as_str() {
+        "Failed to parse error data" => ("", brief(&status.message)),
+        reason => (reason, status.message.clone()),
+    };
+    let code = format!("{} {reason}", status.code).trim_end().to_owned();
+    let told = if message.is_empty() || message == reason { code } else { format!("{code}: {message}") };
+    text.replace(&format!("{refusal}: {status}"), &told)
 }
 
 #[cfg(test)]
@@ -77,5 +83,16 @@ mod tests {
         assert_eq!(chain(&refusal(500, "")), "500: not for you");
         assert_eq!(chain(&Wrapped::Beside(refusal(403, "Forbidden"))), "failed to read: 403 Forbidden: not for you");
         assert_eq!(chain(&Wrapped::Repeating(refusal(410, "Gone"))), "failed to watch: 410 Gone: not for you");
+    }
+
+    #[test]
+    fn the_error_page_of_a_proxy_is_told_on_one_line() {
+        let told = |page| {
+            let status = kube::core::Status::failure(page, "Failed to parse error data").with_code(403);
+            chain(&kube::Error::Api(Box::new(status)))
+        };
+
+        assert_eq!(told("<html>\nno entry"), "403: <html> no entry");
+        assert_eq!(told(""), "403");
     }
 }

@@ -131,9 +131,12 @@ impl Cluster {
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
             Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => {
                 Err(kube::Error::Api(status)).context(format!(
-                    "{} refuses this login. Use the kubeconfig of a cluster administrator. Its answer",
+                    "{} refuses this login. Log in again, or use the kubeconfig of a cluster administrator. Its answer",
                     self.server
                 ))
+            }
+            Err(error @ kube::Error::Api(_)) => {
+                Err(error).context(format!("{} answers {path} with an error", self.server))
             }
             Err(error) => Err(error).with_context(|| format!("{} does not answer {path}", self.server)),
         }
