@@ -3,13 +3,18 @@
 use super::advice::Advice;
 use super::commands::{self, force_in_outage};
 use crate::model::{
-    Act, Cause, CheckFault, MountFault, PodFault, PodReading, Site, Situation, Until, VolumeState, Writes,
+    Act, Cause, CheckFault, MountFault, PodFault, PodReading, Question, Site, Situation, Until, VolumeState, Writes,
 };
 
 /// The remedy for the Nexus that serves at this site, unless a run of ours may have stopped it or made it read-only.
 pub(super) fn fault_here(situation: &Situation<'_>) -> Option<Advice> {
-    let is_fault = situation.intent.serving == Site::Local
-        && !matches!(situation.health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
+    fault_at(situation, Site::Local)
+}
+
+/// The same for the Nexus that serves at `site`.
+pub(super) fn fault_at(situation: &Situation<'_>, site: Site) -> Option<Advice> {
+    let is_fault =
+        situation.intent.serving == site && !matches!(situation.health.cause, Some(Cause::NoPod | Cause::ReadOnlyMode));
     remedy(situation).filter(|_| is_fault)
 }
 
@@ -192,7 +197,8 @@ fn kubectl(situation: &Situation<'_>, arguments: impl FnOnce(&str) -> String) ->
 fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
     let may_lie_in_pod = matches!(situation.health.cause, Some(Cause::Pod(fault)) if !matches!(fault, PodFault::NodeLost { .. } | PodFault::NotEnding));
     let is_copied = may_lie_in_pod && situation.failover.faults.contains(&CheckFault::PodRefused);
-    if situation.intent.serving == Site::Local || is_copied {
+    let is_stuck = matches!(situation.question, Some(Question::Stuck(_)));
+    if situation.intent.serving == Site::Local || is_copied || is_stuck {
         return Advice::by_hand(act, text);
     }
     let force = force_in_outage(situation);

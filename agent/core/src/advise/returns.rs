@@ -3,7 +3,7 @@
 
 use super::advice::Advice;
 use super::risks::stay;
-use super::steps::stuck;
+use super::steps::with_remedy;
 use super::{causes, commands};
 use crate::model::{Act, Activity, Cause, Site, Situation, StuckCause, StuckStep, Until, Users, VolumeState};
 
@@ -18,14 +18,14 @@ pub(super) fn while_stuck(situation: &Situation<'_>) -> Option<Advice> {
     })
 }
 
-/// Like [`stuck`], with the way out of a return to a site that does not answer.
+/// Like [`with_remedy`], with the way out of a return to a site that does not answer.
 pub(super) fn past_step(situation: &Situation<'_>, at: &StuckStep) -> Advice {
     // No retry helps while the Nexus that the run works with has a fault of its own.
     let is_active_here = situation.intent.active == Some(Site::Local) && matches!(situation.users, Users::NotServed);
     if let Some(remedy) = causes::fault_here(situation).filter(|remedy| is_active_here && remedy.next.act().is_some()) {
         return remedy.named(", fault");
     }
-    let (advice, site) = (stuck(at), situation.name(Site::Remote));
+    let (advice, site) = (with_remedy(situation, at), situation.name(Site::Remote));
     let waits_for_site = situation.left.uploads.is_some() && situation.intent.is_returning && !situation.remote.is_up;
     if !waits_for_site {
         return advice;

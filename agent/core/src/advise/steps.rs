@@ -1,9 +1,10 @@
 //! The advice for what waits for an operator: an approval request, or a stuck step (L6).
 
 use super::advice::Advice;
+use super::causes;
 use super::commands::{self, abandon, retry};
 use crate::model::{
-    Act, Activity, CheckFault, Doubt, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until,
+    Act, Activity, CheckFault, Doubt, Next, Offer, RunId, Site, Situation, Step, StuckCause, StuckStep, Until, Users,
 };
 
 pub(super) fn approval(situation: &Situation<'_>, approval: &Offer) -> Advice {
@@ -33,6 +34,20 @@ pub(super) fn halted_move(situation: &Situation<'_>) -> Option<Advice> {
         None => return None,
     };
     Some(Advice::wait(Until::RunEnds, text))
+}
+
+/// Like [`stuck`]. The step that starts Nexus at the other site sees only that it takes no writes, so a known cause comes first.
+pub(super) fn with_remedy(situation: &Situation<'_>, at: &StuckStep) -> Advice {
+    let advice = stuck(at);
+    let has_not_started = at.step == Step::StartUp
+        && matches!((&at.cause, &situation.users), (StuckCause::Failed { .. }, Users::NotServed));
+    match causes::fault_at(situation, Site::Remote).filter(|_| has_not_started) {
+        Some(Advice { next: Next::ByHand { act, .. }, text, state, .. }) => {
+            let next = Next::ByHand { act, then: Some(retry(&at.run, at.step, &[])) };
+            Advice { next, text: format!("{text}. {}", advice.text), state, ..advice }
+        }
+        Some(_) | None => advice,
+    }
 }
 
 /// How to get past a stuck step. The text names each command, because a page has nothing else.
