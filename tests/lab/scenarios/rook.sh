@@ -143,6 +143,7 @@ traces() {
 rook_addons() {
   local files=$LAB/addons/sh bound since
   expect "init works after the removal" rook_init a b addons
+  expect "Rook has mapped the pool ID of a to that of b" grep -F "{\"$(pool_id a)\":\"$(pool_id b)\"}" <<<"$(mount_pool_mapping b)"
   on_volume a 'sync -f .'; since=$(now_ms)
   rm "$files"/*.{conf,keyring}
   sed "s|10.1.0.20|${address[a]}|; s|10.2.0.20|${address[b]}|; s|10.0.0.53|${address[witness]}|; s|https://$name|http://$name:$port|
