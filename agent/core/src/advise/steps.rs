@@ -44,7 +44,7 @@ pub(super) fn with_remedy(situation: &Situation<'_>, at: &StuckStep) -> Advice {
     match causes::fault_at(situation, Site::Remote).filter(|_| has_not_started) {
         Some(Advice { next: Next::ByHand { act, .. }, text, state, .. }) => {
             let next = Next::ByHand { act, then: Some(retry(&at.run, at.step, &[])) };
-            Advice { next, text: format!("{text}. {}", advice.text), state, ..advice }
+            Advice { next, text: format!("{text}. {}", advice.text), state, ..advice }.see(commands::status(situation))
         }
         Some(_) | None => advice,
     }

@@ -176,6 +176,35 @@ fn a_fault_right_after_a_restart_by_the_daemon_gets_its_remedy() {
 }
 
 #[test]
+fn a_stuck_start_of_nexus_gets_the_remedy_of_its_known_cause_before_the_retry() {
+    let mut restoring = World::with_points(cloning(), &[60, 1]);
+    restoring.command(restore(restoring.points[0], Some(86_400_000))).expect("the loss is accepted");
+    let mut restarting = interrupted_restore();
+    restarting.restart();
+    restarting.sees = Sees { web: DOWN, ..ALIVE };
+    for _ in 0..60 {
+        if restarting.run_state().kind != RunKind::Restart {
+            read(&mut restarting, VolumeState::Mirrored);
+            restarting.play_until(Some(Step::StartUp));
+            restarting.second();
+        }
+    }
+
+    for (mut world, kind) in [(restoring, RunKind::Restore), (restarting, RunKind::Restart)] {
+        world.play_until(Some(Step::StartUp));
+        assert_eq!(world.run_state().kind, kind);
+        world.sees.web = DOWN;
+        world.fail(Step::StartUp, Failure::Permanent);
+        show(&mut world, &HealthReading { works_only_inside: true, ..HealthReading::default() }, 70);
+
+        let Protection { action, next, .. } = world.view().protection;
+        assert_eq!(action.act(), Some(&Act::RepairIngress { site: Site::Remote }), "{kind:?}");
+        assert!(matches!(action.offer().map(|offer| &offer.order), Some(OperatorCommand::Retry { .. })), "{action:?}");
+        assert_eq!(next.as_deref(), Some("understudy status nexus --verbose"), "scripts read that line");
+    }
+}
+
+#[test]
 fn nexus_is_started_again_when_its_site_answers_unless_its_image_has_a_mark() {
     for is_marked in [false, true] {
         let mut world = interrupted_restore();
