@@ -28,7 +28,7 @@ mistakes() { # [PATTERN]: only the rows of the table that match
 
 table_of_mistakes() {
   cat <<'TABLE'
-nexus login|401|password of Nexus|echo -n wrong >"$trial/nexus"; chmod 600 "$trial/nexus"; set_ 's|secrets/nexus|../us/trial/nexus|'
+nexus login|: the password |password of Nexus|echo -n wrong >"$trial/nexus"; chmod 600 "$trial/nexus"; set_ 's|secrets/nexus|../us/trial/nexus|'
 nexus repositories|no repository gone|a repository to verify that nobody has|set_ 's/repositories: \[releases/repositories: [gone/'
 nexus repositories|no repository elsewhere|the canary's repository|set_ 's/    credentials: /    canary_repository: elsewhere\n      credentials: /; s/^    canary_repository/      canary_repository/'
 nexus artifacts|came back with|the hash of a known artifact|set_ "s/verify: {/verify: { artifacts: [{ path: releases\/first\/1, sha256: $(printf 'f%.0s' {1..64}) }],/"

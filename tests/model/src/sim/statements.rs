@@ -96,9 +96,14 @@ impl Sim<'_> {
         // Only a site that has taken uploads all the time lacks the whole time since its last copy.
         let is_cut = |kind: Kind| matches!(kind, Kind::SiteCut | Kind::CutThere | Kind::CutBack | Kind::SyncStalls);
         let is_only_cut = self.case.faults.iter().all(|fault| is_cut(fault.kind));
-        // Nexus is synced before a recovery point, so that point may have later uploads than the rest of its snapshot.
+        // A clone starts from a recovery point. Nexus is synced before a point, so it may have later uploads than its mirror snapshot.
         let copies = self.world.images.iter().filter_map(|image| image.intact.last());
-        let copied = copies.map(|copy| copy.point.map_or(copy.upto, |(_, upto)| upto.max(copy.upto))).min();
+        let copied = copies
+            .map(|copy| match copy.point {
+                Some((_, upto)) if request.kind.is_takeover() => upto.max(copy.upto),
+                Some(_) | None => copy.upto,
+            })
+            .min();
         if let Some(copied) = copied.filter(|_| is_only_cut && self.world.a_takes_writes()) {
             let lacking_ms = self.world.t.saturating_sub(copied);
             let is_open = self.now().boot_ms <= request.expires_ms;
