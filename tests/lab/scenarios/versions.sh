@@ -21,6 +21,7 @@ play_versions() {
   run_init --url "http://$name:$port"
   sed -i 's/^    clone:.*/&\n      every: 20s/; s/drill_on_change: true/drill_on_change: false/' "$LAB/newcomer/sh/understudy.yaml"
   start_daemon
+  soon 60 "the daemon answers" understudy_ status
   restore_to_before_an_upgrade
   stay_on_a_small_pool
   return_after_an_upgrade
