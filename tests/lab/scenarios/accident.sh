@@ -52,9 +52,10 @@ lose_namespace() {
   soon 60 "and so does an alert" pager_received page "sh has no copy"
   expect "the points are still listed" seen '(.history.points | length > 0 and all(.held_only))'
   understudy_ points >&2
-  expect "the oldest can be opened" understudy_ inspect "understudy-point-$(seen '.history.points[0].point')" --for 1s --wait
-  slowly 200 "the inspection has ended" ended_well
   from_record=$(newest)
+  expect "the oldest can be opened" understudy_ inspect "understudy-point-$(seen '.history.points[0].point')" --for 1s --wait
+  # `status` may already show the next run, which prepares Nexus for a takeover.
+  slowly 200 "the inspection has ended" recorded '.record == "run_ended" and .ending.ending == "succeeded"'
 }
 
 # As docs/replace-a-site.md says.
