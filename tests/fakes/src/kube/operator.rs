@@ -22,7 +22,7 @@ use super::resource::Target;
 use super::store::{Key, Store, now};
 use super::{Kube, Server, provisioner};
 use crate::ceph::{Ceph, Signal};
-use crate::nexus::Nexus;
+use crate::nexus::{Nexus, StartError};
 use crate::side::Side;
 use crate::volume::Volume;
 
@@ -37,6 +37,8 @@ const GRACE: Duration = Duration::from_millis(1000);
 enum Phase {
     Starting,
     Running,
+    /// Nexus could not start on its volume. The kubelet starts the container again, and keeps the volume mounted meanwhile.
+    Crashed,
     Stopping {
         since: Instant,
     },
@@ -386,7 +388,7 @@ impl NexusOperator {
                 self.ended(key, &process.image);
             }
             Phase::Stopping { .. } => {}
-            Phase::Unmounting => self.ended(key, &process.image),
+            Phase::Crashed | Phase::Unmounting => self.ended(key, &process.image),
         }
     }
 
@@ -432,7 +434,8 @@ impl NexusOperator {
             let instance = pod["metadata"]["labels"][INSTANCE].as_str().unwrap_or_default().to_owned();
             let Some(nexus) = self.instances.get(&instance).cloned() else { continue };
             let known = self.lock().processes.get(&key).map(|process| process.phase.clone());
-            let died = known == Some(Phase::Running) && faults::ending(&pod).is_none() && !nexus.is_running().await;
+            let died = known == Some(Phase::Crashed)
+                || known == Some(Phase::Running) && faults::ending(&pod).is_none() && !nexus.is_running().await;
             if self.lock().held_down.contains(&instance) || (known.is_some() && !died) {
                 continue;
             }
@@ -477,7 +480,12 @@ impl NexusOperator {
             return self.record_event(&mut self.server.lock(), pod, "FailedAttachVolume", &text);
         }
         self.attach(&key, &volume);
-        let mounted = match self.mounted_by_job(&image).map_or_else(|| self.ceph.mount(self.side, &image), Ok) {
+        let has_crashed = self.lock().processes.get(&key).is_some_and(|process| process.phase == Phase::Crashed);
+        let still_mounted = match has_crashed {
+            true => self.ceph.inspect(self.side, &image, |image| image.volume.clone()),
+            false => self.mounted_by_job(&image),
+        };
+        let mounted = match still_mounted.map_or_else(|| self.ceph.mount(self.side, &image), Ok) {
             Ok(mounted) => mounted,
             Err(error) => {
                 let text = format!("MountVolume.MountDevice failed: {error}");
@@ -516,6 +524,9 @@ impl NexusOperator {
                 }
                 // The node died while it started.
                 Ok(()) => nexus.kill().await,
+                Err(StartError::Disk) if operator.lock().processes.contains_key(&key) => {
+                    operator.set_phase(&key, Phase::Crashed);
+                }
                 // The next turn tries again.
                 Err(_) => {
                     operator.lock().processes.remove(&key);

@@ -140,7 +140,7 @@ impl Sites {
         let of_neighbour = plan.of_neighbour().map(|plan| plan.image());
         let site = self.world().site(side);
         ceph.change(side, |cluster| {
-            // A Nexus that cannot start on its full volume does not keep it mounted.
+            // The full volume is not mounted while Nexus has no pod.
             let is_full = |name: &String| *name == plan.image() && side == Side::A && self.is_nearly_full();
             for (name, image) in &mut cluster.images {
                 if (!image.workloads.is_empty() || is_full(name)) && Some(name) != of_neighbour.as_ref() {
