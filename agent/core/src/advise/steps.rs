@@ -43,8 +43,13 @@ pub(super) fn with_remedy(situation: &Situation<'_>, at: &StuckStep) -> Advice {
         && matches!((&at.cause, &situation.users), (StuckCause::Failed { .. }, Users::NotServed));
     match causes::fault_at(situation, Site::Remote).filter(|_| has_not_started) {
         Some(Advice { next: Next::ByHand { act, .. }, text, state, .. }) => {
-            let next = Next::ByHand { act, then: Some(retry(&at.run, at.step, &[])) };
-            Advice { next, text: format!("{text}. {}", advice.text), state, ..advice }.see(commands::status(situation))
+            let again = retry(&at.run, at.step, &[]);
+            let mut text = format!("{text}. After that, run `{}`", again.command);
+            if let Some(other) = advice.alternatives.first() {
+                text = format!("{text}. To go on without this step, run `{}`", other.command);
+            }
+            let next = Next::ByHand { act, then: Some(again) };
+            Advice { next, text, state, ..advice }.see(commands::status(situation))
         }
         Some(_) | None => advice,
     }

@@ -197,7 +197,8 @@ fn a_stuck_start_of_nexus_gets_the_remedy_of_its_known_cause_before_the_retry() 
         world.fail(Step::StartUp, Failure::Permanent);
         show(&mut world, &HealthReading { works_only_inside: true, ..HealthReading::default() }, 70);
 
-        let Protection { action, next, .. } = world.view().protection;
+        let Protection { action, next, advice, .. } = world.view().protection;
+        assert!(advice.as_ref().is_some_and(|text| text.contains("After that, run `understudy retry")), "{advice:?}");
         assert_eq!(action.act(), Some(&Act::RepairIngress { site: Site::Remote }), "{kind:?}");
         assert!(matches!(action.offer().map(|offer| &offer.order), Some(OperatorCommand::Retry { .. })), "{action:?}");
         assert_eq!(next.as_deref(), Some("understudy status nexus --verbose"), "scripts read that line");
