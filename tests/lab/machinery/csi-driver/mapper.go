@@ -63,7 +63,9 @@ func (m mapper) mapImage(volumeID string, image *image) error {
 		return err
 	}
 	defer output.Close()
-	fuse := exec.Command("rbd-fuse", "--id", image.ceph.user, "-c", conf, "-r", image.name(), path, "-f")
+	// With several threads, one can replace rbd-fuse's list of images while another searches it. A read then fails, which damages
+	// the file system. The usual option for one thread, -s, crashes the rbd-fuse of Debian 13.
+	fuse := exec.Command("rbd-fuse", "--id", image.ceph.user, "-c", conf, "-r", image.name(), path, "-f", "-o", "max_threads=1")
 	// The rbd-fuse of Debian 13 crashes on this option, so there only its default pool works.
 	if image.pool() != "rbd" {
 		fuse.Args = append(fuse.Args, "-p", image.pool())
