@@ -9,7 +9,8 @@
 failback() { # [PART...]: they build on each other, in this order
   local part parts=("$@")
   [ $# -gt 0 ] || parts=(exact interrupted unknown cost)
-  if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone LAB_GRACE=15 LAB_VOLUME=${LAB_VOLUME:-3Gi} up; fi
+  # The recovery points, kept snapshots and clones of all parts can fill the usual 4 GiB at b.
+  if [ ! -e "$LAB/ready" ]; then OSD_BYTES=$((8 << 30)) LAB_TAKEOVER=clone LAB_GRACE=15 LAB_VOLUME=${LAB_VOLUME:-3Gi} up; fi
   takes_over_on_a_clone || die "the daemon of this lab promotes: lab down, then again"
   for part in "${parts[@]}"; do scenario="failback $part"; noted "failback_$part"; done
 }
