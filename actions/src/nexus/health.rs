@@ -35,6 +35,8 @@ struct InCluster {
     reading: HealthReading,
     /// Whether the kubelet has sent the log, so that a silent Nexus is no silent node.
     has_log: bool,
+    /// Whether the pod is ready, so that its Service should send requests to it.
+    is_ready: bool,
 }
 
 /// Reads what the core has asked for.
@@ -47,11 +49,12 @@ pub(crate) async fn read(ctx: &ReadContext, query: HealthQuery) -> HealthReading
     );
     let database_fails =
         matches!(identity, Some(Err(NexusError::Status { status: StatusCode::INTERNAL_SERVER_ERROR, .. })));
-    let (identity, InCluster { reading, has_log }) = (identity.and_then(Result::ok), in_cluster.unwrap_or_default());
+    let (identity, InCluster { reading, has_log, is_ready }) =
+        (identity.and_then(Result::ok), in_cluster.unwrap_or_default());
     let mut reading = HealthReading { identity, database_fails, is_read_only: writes == Writes::Refused, ..reading };
     let has_pod = reading.pod.as_ref().is_some_and(|pod| pod.fault.is_none());
     if has_pod && (writes == Writes::NoAnswer || identity == Some(Identity::Other)) {
-        let inside = timeout(WITHIN, works_inside(&site, identity)).await;
+        let inside = timeout(WITHIN, works_inside(&site, identity, is_ready)).await;
         reading.works_only_inside = inside == Ok(Some(true));
         reading.hangs_inside = inside.is_err() && has_log && identity.is_none();
     }
@@ -70,12 +73,15 @@ impl App<'_> {
     }
 }
 
-async fn works_inside(site: &Site<'_>, outside: Option<Identity>) -> Option<bool> {
+/// Whether the right Nexus answers in its pod, and should therefore answer outside too.
+///
+/// A restore starts Nexus read-only. That mode explains the silence outside only if it keeps the pod from being ready.
+async fn works_inside(site: &Site<'_>, outside: Option<Identity>, is_ready: bool) -> Option<bool> {
     let app = site.app_in_pod(&site.ctx.bundle().ok()?).await.ok()?;
     let (ctx, is_writable) = (site.ctx, app.api.takes_writes().await.ok()?);
     // Each forward has another address, so a refused login would not rest.
     let inside = Expected::load(ctx).identify_without_login(&app.api, app.settings).await.ok()?;
-    Some(is_writable && (inside == Identity::Same || outside.is_none() && inside == Identity::Hidden))
+    Some((is_writable || is_ready) && (inside == Identity::Same || outside.is_none() && inside == Identity::Hidden))
 }
 
 async fn of_workload(site: &Site<'_>, query: HealthQuery) -> Option<InCluster> {
@@ -84,7 +90,7 @@ async fn of_workload(site: &Site<'_>, query: HealthQuery) -> Option<InCluster> {
     let claims: Vec<&str> = bundle.claim_names().collect();
     let Some(Shell { pod, container, .. }) = pods.container() else {
         let reading = HealthReading { lacks_pod: !claims.is_empty(), ..HealthReading::default() };
-        return Some(InCluster { reading, has_log: false });
+        return Some(InCluster { reading, ..InCluster::default() });
     };
     // What was logged before the last recovery belongs to an earlier outage.
     let within = |lead: Duration| {
@@ -110,7 +116,7 @@ async fn of_workload(site: &Site<'_>, query: HealthQuery) -> Option<InCluster> {
         pod: Some(PodReading { namespace: bundle.namespace.clone(), name: pod.name_any(), instance, fault }),
         ..HealthReading::default()
     };
-    Some(InCluster { reading, has_log })
+    Some(InCluster { reading, has_log, is_ready: pods::is_ready(pod) })
 }
 
 /// - `nexus`: the name of its container.
