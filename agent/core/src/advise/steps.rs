@@ -44,15 +44,23 @@ pub(super) fn with_remedy(situation: &Situation<'_>, at: &StuckStep) -> Advice {
     match causes::fault_at(situation, Site::Remote).filter(|_| has_not_started) {
         Some(Advice { next: Next::ByHand { act, .. }, text, state, .. }) => {
             let again = retry(&at.run, at.step, &[]);
-            let mut text = format!("{text}. After that, run `{}`", again.command);
-            if let Some(other) = advice.alternatives.first() {
-                text = format!("{text}. To go on without this step, run `{}`", other.command);
+            let mut text = format!("{text}. When the cause is repaired, run `{}`", again.command);
+            if matches!(at.cause, StuckCause::Failed { may_skip: true, .. }) {
+                text = format!("{text}. {}", risk_of_skipping_start(&at.run));
             }
             let next = Next::ByHand { act, then: Some(again) };
             Advice { next, text, state, ..advice }.see(commands::status(situation))
         }
         Some(_) | None => advice,
     }
+}
+
+/// The step `start-up` also disables the tasks that are overdue on restored data. Nobody can do that by hand before they run.
+fn risk_of_skipping_start(id: &RunId) -> String {
+    format!(
+        "`{}` goes on without this step. But nothing disables the clean-up tasks of Nexus then, and they may delete restored files again",
+        commands::skip(id, Step::StartUp, "done-by-hand").command
+    )
 }
 
 /// How to get past a stuck step. The text names each command, because a page has nothing else.
@@ -130,6 +138,10 @@ pub(crate) fn stuck(StuckStep { run: id, step, cause }: &StuckStep) -> Advice {
                 "Fix the cause that the step names, then retry. Or route users to {site} by hand, and run `{}`",
                 skip.command
             );
+            Advice::run(again, text).also_naming(skip)
+        }
+        StuckCause::Failed { may_skip: true, .. } if *step == Step::StartUp => {
+            let text = format!("Fix the cause that the step names, then retry. {}", risk_of_skipping_start(id));
             Advice::run(again, text).also_naming(skip)
         }
         StuckCause::Failed { may_skip: true, .. } => {

@@ -195,10 +195,14 @@ fn a_stuck_start_of_nexus_gets_the_remedy_of_its_known_cause_before_the_retry() 
         assert_eq!(world.run_state().kind, kind);
         world.sees.web = DOWN;
         world.fail(Step::StartUp, Failure::Permanent);
+        let warns_of_skip = |text: &str| text.contains("understudy skip") && text.contains("may delete restored files");
+        let without_cause = world.view().protection.advice.unwrap_or_default();
+        assert!(warns_of_skip(&without_cause), "{without_cause}");
         show(&mut world, &HealthReading { works_only_inside: true, ..HealthReading::default() }, 70);
 
         let Protection { action, next, advice, .. } = world.view().protection;
-        assert!(advice.as_ref().is_some_and(|text| text.contains("After that, run `understudy retry")), "{advice:?}");
+        let advice = advice.unwrap_or_default();
+        assert!(advice.contains("is repaired, run `understudy retry") && warns_of_skip(&advice), "{advice}");
         assert_eq!(action.act(), Some(&Act::RepairIngress { site: Site::Remote }), "{kind:?}");
         assert!(matches!(action.offer().map(|offer| &offer.order), Some(OperatorCommand::Retry { .. })), "{action:?}");
         assert_eq!(next.as_deref(), Some("understudy status nexus --verbose"), "scripts read that line");
