@@ -42,7 +42,7 @@ jobs:
       - run: ${{ matrix.run }}
 
   # Real Ceph, Kubernetes nodes and Nexus need root and Debian's packages. The repository variable LAB_RUNNER is the label of a
-  # Debian 12 runner with Rust and Go, whose runner process is root. Pull requests never run there.
+  # Debian 12 runner with Rust, Go and 24 GiB of memory, whose runner process is root. Pull requests never run there.
   lab:
     if: vars.LAB_RUNNER != '' && github.event_name != 'pull_request'
     runs-on: ${{ vars.LAB_RUNNER }}
