@@ -55,10 +55,11 @@ pub(super) fn with_remedy(situation: &Situation<'_>, at: &StuckStep) -> Advice {
     }
 }
 
-/// The step `start-up` also disables the tasks that are overdue on restored data. Nobody can do that by hand before they run.
+/// The step `start-up` also disables the tasks that are overdue on restored data, which an operator may not think of.
 fn risk_of_skipping_start(id: &RunId) -> String {
     format!(
-        "`{}` goes on without this step. But nothing disables the clean-up tasks of Nexus then, and they may delete restored files again",
+        "`{}` goes on without this step. You must then start Nexus and end its read-only mode yourself. If its data was \
+         restored, first check that its clean-up tasks are disabled, because they may delete restored files again",
         commands::skip(id, Step::StartUp, "done-by-hand").command
     )
 }
