@@ -103,12 +103,15 @@ amend() { # ATTACHMENT ARGUMENTS...
   until k patch volumeattachment --type=merge "$@" ||
     { left=$(k get volumeattachment "$1" --ignore-not-found -o 'jsonpath={.metadata.name}') && [ -z "$left" ]; }; do sleep 1; done; }
 # It fails for as long as Ceph says that the image does not exist (ceph-csi, pull request 6271).
+# With that driver, the provisioner deletes a volume only after it is detached. Ours does not wait, so such a deletion ends the failures.
 detach() { # ATTACHMENT VOLUME
-  local image status
+  local image status policy
+  policy=$(k get pv "$2" -o 'jsonpath={.spec.persistentVolumeReclaimPolicy}') || policy=
   image=$(k get pv "$2" -o json | jq -r '.spec.csi | "\(.volumeAttributes.pool)/\(.volumeAttributes.imageName // .volumeHandle)"') || image=
   while [ -n "$image" ]; do
     status=0; timeout 3 rbd -c "$CEPH_LAB/$s/ceph.conf" info "$image" >/dev/null || status=$?
     [ $status = 2 ] || break
+    [ "$policy" != Delete ] || k get pv "$2" >/dev/null || break
     sleep 5
   done
   amend "$1" -p '{"metadata":{"finalizers":null}}'; }
