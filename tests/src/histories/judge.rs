@@ -110,7 +110,9 @@ pub struct Judge {
     was_served: bool,
     /// When users ceased to be served, for the first time and for the last.
     down_at: Option<[Duration; 2]>,
-    /// When they were last served again.
+    /// For how long no probe could see the last of those outages.
+    hidden_for: Duration,
+    /// When users were last served again.
     served_at: Duration,
     /// When a daemon was last not running.
     unwatched_at: Duration,
@@ -218,8 +220,9 @@ impl Judge {
         // A daemon measures only an outage that it has seen begin, by its own clock, and its journal has that beginning.
         let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
         let is_answer = last < began_at && self.served_at > began_at;
+        let until_first_sign = self.hidden_for + FIRST_PROBE_FAILS;
         ensure!(
-            !is_watched || !is_answer || seen <= reported + FIRST_PROBE_FAILS && reported <= at_most + NOTICED_WITHIN,
+            !is_watched || !is_answer || seen <= reported + until_first_sign && reported <= at_most + NOTICED_WITHIN,
             "false report: it has a time to recover of {reported:?}, and users waited for {seen:?}"
         );
         Ok(())
@@ -419,6 +422,7 @@ impl Judge {
         let has_stopped = was_served && !is_served;
         if has_stopped {
             self.down_at = Some([self.down_at.map_or(now(), |[first, _]| first), now()]);
+            self.hidden_for = sites.hang_stays_hidden_for();
         }
         self.served_at = if was_served { self.served_at } else { now() };
         self.unwatched_at = if is_watching { self.unwatched_at } else { now() };

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use understudy_fakes::side::Side;
+use understudy_fakes::volume::Disk;
 
 use super::super::history::{BACKUP_MODE, JOB_ENDS, JOB_HAS_RUN, JOB_STARTS, REMOVALS};
 use super::super::machine::now;
@@ -114,6 +115,15 @@ impl Sites {
         let has_both =
             volume.read(|content| content.daemon_objects.has_task && content.repositories.contains_key(CANARIES));
         !self.is_switch && (!has_both || self.lacks_daemon_user())
+    }
+
+    /// For how long no probe can see that the disk of the users' Nexus hangs.
+    ///
+    /// At first only uploads hang. Without the daemon's user, a canary is refused before it reaches the disk.
+    pub fn hang_stays_hidden_for(&self) -> Duration {
+        let disk = self.world().site(self.routed()).nexus.volume().disk();
+        let is_hidden = matches!(disk, Disk::Hung(_)) && self.lacks_daemon_user();
+        if is_hidden { self.world().plan.nexus.logins_hang } else { Duration::ZERO }
     }
 
     /// Has the effect of `understudy init --renew`.
