@@ -29,6 +29,8 @@ struct Current {
     known: Option<Now>,
     /// A hold-down has begun. Journals of the first release have no alerts.
     is_suspected: bool,
+    /// The last verdict says that the site or a part of it is down.
+    is_down: bool,
     route_ttl_s: Option<u64>,
     /// The first hold-down since the last sign of life.
     held_ms: Option<i64>,
@@ -77,7 +79,10 @@ impl Current {
 
     fn follow_knowledge(&mut self, record: &Record, at: Now) {
         let is_known = match record {
-            Record::Verdict { to, .. } => matches!(to, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown),
+            Record::Verdict { to, .. } => {
+                self.is_down = matches!(to, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown);
+                self.is_down
+            }
             Record::Alerted { alert, .. } => alert.kind == AlertKind::Outage && self.held_ms.is_none(),
             Record::Requested { .. } => true,
             Record::HoldDownBegan { .. } => {
@@ -87,6 +92,14 @@ impl Current {
             _ => false,
         };
         self.known = self.known.or(is_known.then_some(at));
+    }
+
+    /// An inconclusive probe or a cut link can keep a pair Suspect for weeks while users are served. An outage is confirmed soon.
+    fn forget_unconfirmed_sign(&mut self, at: Now) {
+        let is_confirmed = self.alerted.is_some() || self.is_suspected || self.is_down;
+        if !is_confirmed && self.first_sign.is_some_and(|sign| between(sign, at) > SITE_FAILS_WITHIN_MS) {
+            (self.first_sign, self.known) = (None, None);
+        }
     }
 
     fn down_since_ms(&self, evidence: &Evidence) -> Option<i64> {
@@ -131,6 +144,7 @@ impl OutageSpan {
             }
             (Record::AlertResolved { kind: AlertKind::Outage, .. }, _) => *current = Current::default(),
             (Record::RunStarted { run, .. }, _) => {
+                current.forget_unconfirmed_sign(*at);
                 let routes = run.steps.iter().map(|entry| entry.step).filter(|step| matches!(step, Step::Route(_)));
                 self.takeover = run.kind.takes_over().then(|| Takeover {
                     outage_began: current.alerted.or(current.first_sign),

@@ -220,9 +220,10 @@ impl Judge {
         // A daemon measures only an outage that it has seen begin, by its own clock, and its journal has that beginning.
         let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
         let is_answer = last < began_at && self.served_at > began_at;
-        let until_first_sign = self.hidden_for + FIRST_PROBE_FAILS;
+        let is_too_short = is_answer && seen > reported + self.hidden_for + FIRST_PROBE_FAILS;
+        let is_too_long = reported > at_most + NOTICED_WITHIN;
         ensure!(
-            !is_watched || !is_answer || seen <= reported + until_first_sign && reported <= at_most + NOTICED_WITHIN,
+            !is_watched || !is_too_short && !is_too_long,
             "false report: it has a time to recover of {reported:?}, and users waited for {seen:?}"
         );
         Ok(())
@@ -422,7 +423,7 @@ impl Judge {
         let has_stopped = was_served && !is_served;
         if has_stopped {
             self.down_at = Some([self.down_at.map_or(now(), |[first, _]| first), now()]);
-            self.hidden_for = sites.hang_stays_hidden_for();
+            self.hidden_for = sites.disk_fault_stays_hidden_for();
         }
         self.served_at = if was_served { self.served_at } else { now() };
         self.unwatched_at = if is_watching { self.unwatched_at } else { now() };

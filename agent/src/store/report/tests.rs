@@ -144,6 +144,28 @@ fn an_outage_that_had_passed_is_no_part_of_a_later_run() {
 }
 
 #[test]
+fn a_forced_run_answers_an_old_sign_only_if_that_has_become_an_outage() {
+    let turned = |from, to| Record::Verdict { pair: pair(), from, to, cause: "a probe has changed".into() };
+    let (up, suspect, down) = (Verdict::Up, Verdict::Suspect, Verdict::ServiceDown);
+    for (verdicts, started_ms, is_outage) in [
+        (&[up, suspect][..], 10_000, true),
+        (&[up, suspect], 600_000, false),
+        (&[up, suspect, down], 600_000, true),
+        (&[up, suspect, down, suspect], 600_000, false),
+    ] {
+        let authority = Authority::Forced { by: "uid 0".into(), reason: "a test".into() };
+        let forced = Box::new(Run { authority, started: at(started_ms), ..run() });
+        let mut range: Vec<_> = verdicts.array_windows().map(|[from, to]| (at(0), turned(*from, *to))).collect();
+        range.push((at(started_ms), Record::RunStarted { pair: pair(), run: forced }));
+        range.push((at(started_ms + 1000), intent(Step::Recheck, 1)));
+
+        let report = report(&entries(range), &run_id()).unwrap();
+
+        assert_eq!(report.stages.total_ms, if is_outage { started_ms + 1000 } else { 1000 }, "{verdicts:?}");
+    }
+}
+
+#[test]
 fn a_run_that_nobody_knows_has_no_report() {
     assert!(report(&entries(failover()), &"other-1".into()).is_none());
 }

@@ -117,13 +117,16 @@ impl Sites {
         !self.is_switch && (!has_both || self.lacks_daemon_user())
     }
 
-    /// For how long no probe can see that the disk of the users' Nexus hangs.
+    /// For how long the probes of the users' Nexus cannot see that its disk has failed.
     ///
-    /// At first only uploads hang. Without the daemon's user, a canary is refused before it reaches the disk.
-    pub fn hang_stays_hidden_for(&self) -> Duration {
-        let disk = self.world().site(self.routed()).nexus.volume().disk();
-        let is_hidden = matches!(disk, Disk::Hung(_)) && self.lacks_daemon_user();
-        if is_hidden { self.world().plan.nexus.logins_hang } else { Duration::ZERO }
+    /// At first only uploads fail. Without the daemon's user, a canary is refused before it reaches the disk.
+    pub fn disk_fault_stays_hidden_for(&self) -> Duration {
+        let timing = &self.world().plan.nexus;
+        match self.world().site(self.routed()).nexus.volume().disk() {
+            Disk::Hung(_) if self.lacks_daemon_user() => timing.logins_hang,
+            Disk::Full(_) if self.lacks_daemon_user() => timing.database_closes,
+            _ => Duration::ZERO,
+        }
     }
 
     /// Has the effect of `understudy init --renew`.
