@@ -74,6 +74,17 @@ undo_values() { # JSON TEXT-OF-THE-FAULT
   type_kubectl
 }
 
+# A little space can become free on a full volume. Nexus then works for a while, and the outage rightly ends and begins again.
+# Fails if the file system has not grown after 90 s.
+stays_full_until_it_grows() {
+  local end=$((SECONDS + 90))
+  until silent kubectl_at a -n "$namespace" wait --for=jsonpath='{.status.capacity.storage}'=2Gi --timeout=2s "pvc/$claim"; do
+    [ "$SECONDS" -lt "$end" ] || return 1
+    # The limit keeps this from filling a file system that has just grown.
+    on_volume a 'dd if=/dev/zero bs=1k count=16384 >>rest; sync -f .' 2>/dev/null || true
+  done
+}
+
 break_by_full() {
   # shellcheck disable=SC2016 # it runs on the node
   expect "the volume is 95 % full" on_volume a 'fallocate -l $(($(stat -f -c "(%a - %b / 20) * %S" .))) ballast'
@@ -85,7 +96,7 @@ break_by_full() {
   type_kubectl
   soon 120 "the volume has grown" eval "kubectl_at a get pv $(volume a) -o json | jq -e '.spec.capacity.storage != \"1Gi\"'"
   # Without CAP_SYS_RESOURCE a file system grows only when it is mounted again.
-  if ! silent kubectl_at a -n "$namespace" wait --for=jsonpath='{.status.capacity.storage}'=2Gi --timeout=90s "pvc/$claim"; then
+  if ! stays_full_until_it_grows; then
     expect "status says what to do then" status_shows "stop Nexus, and start it once its volume is detached"
     remounts a
   fi
