@@ -91,6 +91,7 @@ pub fn is_relevant(record: &Record) -> bool {
             | Record::Voided { .. }
             | Record::Outcome { step: Step::Fence | Step::Route(_) | Step::Report, .. }
             | Record::PolicyLoaded { .. }
+            | Record::RouteTtl { .. }
             | Record::Signal { .. }
             | Record::Verdict { .. }
             | Record::Alerted { .. }

@@ -17,6 +17,8 @@ const SITE_FAILS_WITHIN_MS: u64 = 60_000;
 pub struct OutageSpan {
     current: Current,
     takeover: Option<Takeover>,
+    /// The TTL of the route, as it was last read.
+    route_ttl_s: u64,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -29,13 +31,23 @@ struct Current {
     known: Option<Now>,
     /// A hold-down has begun. Journals of the first release have no alerts.
     is_suspected: bool,
-    /// The last verdict says that the site or a part of it is down.
-    is_down: bool,
+    recent: RecentSigns,
+    /// As the approval request has named it.
     route_ttl_s: Option<u64>,
     /// The first hold-down since the last sign of life.
     held_ms: Option<i64>,
     /// For each probe that has become Up, the first hold-down after that.
     held_after_up_ms: BTreeMap<String, Option<i64>>,
+}
+
+/// The latest signs of an outage that have followed each other within [`SITE_FAILS_WITHIN_MS`].
+#[derive(Debug, Clone, Default)]
+struct RecentSigns {
+    /// The first and the last of them; none if the last is too old.
+    span: Option<[Now; 2]>,
+    /// A verdict that says down is a sign for as long as it lasts, and so is a hold-down.
+    is_down: bool,
+    is_held: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -63,6 +75,36 @@ pub struct OutageTimes {
     pub served_ms: Option<i64>,
 }
 
+fn says_down(verdict: Verdict) -> bool {
+    matches!(verdict, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown)
+}
+
+impl RecentSigns {
+    /// - `is_unhealthy`: whether the pair has ceased to be healthy. Probes of the standby site are Down also while it is healthy.
+    fn follow(&mut self, record: &Record, at: Now, is_unhealthy: bool) {
+        let has_lasted = self.is_down || self.is_held;
+        self.span = self.span.filter(|[_, last]| has_lasted || between(*last, at) <= SITE_FAILS_WITHIN_MS);
+        let is_new_sign = match record {
+            Record::Verdict { from, to, .. } => {
+                self.is_down = says_down(*to);
+                // A restart ends a hold-down without a record of its own.
+                self.is_held &= *to != Verdict::Blind;
+                self.is_down || *from == Verdict::Up
+            }
+            Record::HoldDownBegan { .. } | Record::HoldDownBroken { .. } => {
+                self.is_held = matches!(record, Record::HoldDownBegan { .. });
+                self.is_held
+            }
+            Record::Signal { to, .. } => is_unhealthy && to.is_down(),
+            Record::PreparationBegan { .. } | Record::Requested { .. } => true,
+            _ => false,
+        };
+        if has_lasted || is_new_sign {
+            self.span = Some([self.span.map_or(at, |[first, _]| first), at]);
+        }
+    }
+}
+
 impl Current {
     fn follow_hold(&mut self, record: &Record, at_ms: i64) {
         match record {
@@ -79,10 +121,7 @@ impl Current {
 
     fn follow_knowledge(&mut self, record: &Record, at: Now) {
         let is_known = match record {
-            Record::Verdict { to, .. } => {
-                self.is_down = matches!(to, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown);
-                self.is_down
-            }
+            Record::Verdict { to, .. } => says_down(*to),
             Record::Alerted { alert, .. } => alert.kind == AlertKind::Outage && self.held_ms.is_none(),
             Record::Requested { .. } => true,
             Record::HoldDownBegan { .. } => {
@@ -94,11 +133,12 @@ impl Current {
         self.known = self.known.or(is_known.then_some(at));
     }
 
-    /// An inconclusive probe or a cut link can keep a pair Suspect for weeks while users are served. An outage is confirmed soon.
-    fn forget_unconfirmed_sign(&mut self, at: Now) {
-        let is_confirmed = self.alerted.is_some() || self.is_suspected || self.is_down;
-        if !is_confirmed && self.first_sign.is_some_and(|sign| between(sign, at) > SITE_FAILS_WITHIN_MS) {
-            (self.first_sign, self.known) = (None, None);
+    /// An inconclusive probe or a cut link can keep a pair Suspect for weeks while users are served. So a run that starts
+    /// without an alert answers only the recent signs.
+    fn forget_old_signs(&mut self) {
+        if self.alerted.is_none() {
+            self.first_sign = self.first_sign.and(self.recent.span.map(|[first, _]| first));
+            self.known = self.known.filter(|known| self.first_sign.is_some_and(|sign| sign.wall_ms <= known.wall_ms));
         }
     }
 
@@ -109,11 +149,22 @@ impl Current {
 }
 
 impl OutageSpan {
+    /// For records that begin after the TTL of the route was read.
+    pub fn with_route_ttl(route_ttl_s: u64) -> Self {
+        Self { route_ttl_s, ..Self::default() }
+    }
+
+    /// The TTL of the route in seconds, as it was last read.
+    pub fn route_ttl_s(&self) -> u64 {
+        self.route_ttl_s
+    }
+
     /// Takes the next record of the pair.
     pub fn see(&mut self, Entry { record, at, .. }: &Entry) {
         let current = &mut self.current;
         current.follow_hold(record, at.wall_ms);
         current.follow_knowledge(record, *at);
+        current.recent.follow(record, *at, current.first_sign.is_some());
         let takeover = self.takeover.as_mut().filter(|run| !run.has_ended);
         match (record, takeover) {
             (Record::Verdict { to: Verdict::Up, .. }, _) if current.alerted.is_none() => *current = Current::default(),
@@ -137,14 +188,17 @@ impl OutageSpan {
                 let before_ms = u64::try_from(at.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
                 let began = Now { boot_ms: at.boot_ms.saturating_sub(before_ms), wall_ms: alert.since_wall_ms, ..*at };
                 let began = *current.alerted.get_or_insert(began);
+                // A run that starts beside a healthy Nexus causes the outage, and does not answer it.
                 takeover
                     .into_iter()
                     .filter(|run| run.served.is_none())
-                    .for_each(|run| run.outage_began = run.outage_began.and(Some(began)));
+                    .filter(|run| run.outage_began.is_some() || began.wall_ms < run.run_began.wall_ms)
+                    .for_each(|run| run.outage_began = Some(began));
             }
+            (Record::RouteTtl { ttl_s, .. }, _) => self.route_ttl_s = *ttl_s,
             (Record::AlertResolved { kind: AlertKind::Outage, .. }, _) => *current = Current::default(),
             (Record::RunStarted { run, .. }, _) => {
-                current.forget_unconfirmed_sign(*at);
+                current.forget_old_signs();
                 let routes = run.steps.iter().map(|entry| entry.step).filter(|step| matches!(step, Step::Route(_)));
                 self.takeover = run.kind.takes_over().then(|| Takeover {
                     outage_began: current.alerted.or(current.first_sign),
@@ -152,7 +206,7 @@ impl OutageSpan {
                     down_since_ms: current.down_since_ms(&run.evidence),
                     known: current.known,
                     started_ms: at.wall_ms,
-                    route_ttl_s: current.route_ttl_s.unwrap_or(0),
+                    route_ttl_s: current.route_ttl_s.unwrap_or(self.route_ttl_s),
                     unswitched: routes.collect(),
                     served: None,
                     has_ended: false,

@@ -101,6 +101,8 @@ pub struct Judge {
     has_unseen_password: bool,
     /// When the daemon first lost its link to gz. Users may still have been served there.
     cut_off_at: Option<Duration>,
+    /// When it was last without that link.
+    cut_off_until: Duration,
     /// Since when gz may have writes that sh lacks.
     diverged_at: Option<Duration>,
     /// Since when the last approved failover may lose writes.
@@ -215,8 +217,10 @@ impl Judge {
         let (Some([began_at, reported]), Some([first, last])) = (self.reported.take(), self.down_at) else {
             return Ok(());
         };
-        let (seen, at_most) =
-            (self.served_at - last, now() - first.min(self.cut_off_at.unwrap_or(first)).min(began_at));
+        // A cut link looks like an outage, unless it was repaired long before the run and users were served all the time.
+        let cut_off_at =
+            self.cut_off_at.filter(|_| first < began_at || began_at < self.cut_off_until + 2 * NOTICED_WITHIN);
+        let (seen, at_most) = (self.served_at - last, now() - first.min(cut_off_at.unwrap_or(first)).min(began_at));
         // A daemon measures only an outage that it has seen begin, by its own clock, and its journal has that beginning.
         let is_watched = self.unwatched_at + NOTICED_WITHIN / 3 < last && !self.had_wrong_clock && !self.has_lost_state;
         let is_answer = last < began_at && self.served_at > began_at;
@@ -440,6 +444,7 @@ impl Judge {
         let is_password_new = self.new_passwords == 1 && now() - self.password_at < NOTICED_WITHIN / 3;
         self.has_unseen_password |= is_password_new && (!is_linked || sites.lacks("power on"));
         self.cut_off_at = self.cut_off_at.or((!is_linked).then(now));
+        self.cut_off_until = if is_linked { self.cut_off_until } else { now() };
         self.stop.watch(is_watching && is_linked && serving == [true, false]);
         let two_writers = self.held("two writers", is_watching && serving == [true; 2]);
         let two_in_view = self.held("two writers in view", is_watching && is_linked && serving == [true; 2]);

@@ -34,6 +34,8 @@ pub struct RunRange {
     sites: SiteNames,
     /// The settings of the pair then.
     rules: Option<PairPolicy>,
+    /// The TTL of its route then.
+    route_ttl_s: u64,
 }
 
 /// Looks for a run.
@@ -91,8 +93,8 @@ impl<'a> Search<'a> {
                 let first = lead.sign.unwrap_or(lead.instant);
                 let rules = self.rules.iter().find(|rules| rules.name == *pair).cloned();
                 let sites = rules.as_ref().map(|rules| rules.sites.clone()).unwrap_or_default();
-                self.found =
-                    Some(RunRange { run: run.id.clone(), pair: pair.clone(), first, end: u64::MAX, sites, rules });
+                let (run, pair, route_ttl_s) = (run.id.clone(), pair.clone(), lead.outage.route_ttl_s());
+                self.found = Some(RunRange { run, pair, first, end: u64::MAX, sites, rules, route_ttl_s });
             }
             Record::RunEnded { run, .. } => {
                 self.found.iter_mut().filter(|found| found.run == *run).for_each(|found| found.end = entry.seq + 1);
@@ -147,12 +149,12 @@ impl Account {
     /// Before the first entry of `range`.
     pub fn of(range: RunRange) -> Self {
         Self {
+            outage: OutageSpan::with_route_ttl(range.route_ttl_s),
             range,
             pair: DurablePair::default(),
             end: End::Open,
             began: None,
             last: None,
-            outage: OutageSpan::default(),
             drill: None,
             evidence: None,
             decided: None,

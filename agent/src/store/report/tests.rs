@@ -144,25 +144,52 @@ fn an_outage_that_had_passed_is_no_part_of_a_later_run() {
 }
 
 #[test]
-fn a_forced_run_answers_an_old_sign_only_if_that_has_become_an_outage() {
+fn a_forced_run_without_an_alert_answers_only_recent_signs() {
     let turned = |from, to| Record::Verdict { pair: pair(), from, to, cause: "a probe has changed".into() };
-    let (up, suspect, down) = (Verdict::Up, Verdict::Suspect, Verdict::ServiceDown);
-    for (verdicts, started_ms, is_outage) in [
-        (&[up, suspect][..], 10_000, true),
-        (&[up, suspect], 600_000, false),
-        (&[up, suspect, down], 600_000, true),
-        (&[up, suspect, down, suspect], 600_000, false),
+    let down = || turned(Verdict::Suspect, Verdict::ServiceDown);
+    let back = || turned(Verdict::ServiceDown, Verdict::Suspect);
+    let held = || Record::HoldDownBegan { pair: pair() };
+    let broken = || Record::HoldDownBroken { pair: pair(), cause: "web is Up".into() };
+    let alerted = |since_ms| {
+        let alert = Alert::new(AlertKind::Outage, at(since_ms).wall_ms, "gz does not answer", "understudy status");
+        Record::Alerted { pair: pair(), alert: Box::new(alert) }
+    };
+    for (case, records, began_ms) in [
+        ("an inconclusive probe", vec![], None),
+        ("an outage that lasts", vec![(10_000, down())], Some(0)),
+        ("a hold-down that lasts", vec![(10_000, held())], Some(0)),
+        ("an outage that has passed", vec![(10_000, down()), (20_000, back())], None),
+        ("a hold-down that was broken", vec![(10_000, held()), (20_000, broken())], None),
+        ("a new outage", vec![(590_000, down())], Some(590_000)),
+        ("an outage that is alerted during the run", vec![(610_000, alerted(595_000))], Some(595_000)),
+        ("an outage that the run causes", vec![(610_000, alerted(605_000))], None),
     ] {
         let authority = Authority::Forced { by: "uid 0".into(), reason: "a test".into() };
-        let forced = Box::new(Run { authority, started: at(started_ms), ..run() });
-        let mut range: Vec<_> = verdicts.array_windows().map(|[from, to]| (at(0), turned(*from, *to))).collect();
-        range.push((at(started_ms), Record::RunStarted { pair: pair(), run: forced }));
-        range.push((at(started_ms + 1000), intent(Step::Recheck, 1)));
+        let forced = Box::new(Run { authority, started: at(600_000), ..run() });
+        let mut journal = vec![
+            (at(0), turned(Verdict::Up, Verdict::Suspect)),
+            (at(600_000), Record::RunStarted { pair: pair(), run: forced }),
+            (at(620_000), intent(Step::Recheck, 1)),
+        ];
+        journal.extend(records.into_iter().map(|(ms, record)| (at(ms), record)));
+        journal.sort_by_key(|(at, _)| at.boot_ms);
 
-        let report = report(&entries(range), &run_id()).unwrap();
+        let report = report(&entries(journal), &run_id()).unwrap();
 
-        assert_eq!(report.stages.total_ms, if is_outage { started_ms + 1000 } else { 1000 }, "{verdicts:?}");
+        assert_eq!(report.course.outage_wall_ms, began_ms.map(|ms| at(ms).wall_ms), "{case}");
     }
+}
+
+#[test]
+fn the_time_to_recover_includes_the_ttl_also_without_a_request() {
+    let recovery_ms = |ttl_s| {
+        let mut journal = failover();
+        journal.retain(|(_, record)| !matches!(record, Record::Requested { .. }));
+        journal.insert(2, (at(0), Record::RouteTtl { pair: pair(), ttl_s }));
+        report(&entries(journal), &run_id()).unwrap().targets.unwrap().recovery_ms.unwrap()
+    };
+
+    assert_eq!(recovery_ms(300), recovery_ms(0) + 300_000);
 }
 
 #[test]
