@@ -32,7 +32,7 @@ struct Current {
     /// A hold-down has begun. Journals of the first release have no alerts.
     is_suspected: bool,
     recent: RecentSigns,
-    /// As the approval request has named it.
+    /// As the approval request has named it; none without a request.
     route_ttl_s: Option<u64>,
     /// The first hold-down since the last sign of life.
     held_ms: Option<i64>,
@@ -80,8 +80,7 @@ fn says_down(verdict: Verdict) -> bool {
 }
 
 impl RecentSigns {
-    /// - `is_unhealthy`: whether the pair has ceased to be healthy. Probes of the standby site are Down also while it is healthy.
-    fn follow(&mut self, record: &Record, at: Now, is_unhealthy: bool) {
+    fn follow(&mut self, record: &Record, at: Now) {
         let has_lasted = self.is_down || self.is_held;
         self.span = self.span.filter(|[_, last]| has_lasted || between(*last, at) <= SITE_FAILS_WITHIN_MS);
         let is_new_sign = match record {
@@ -95,7 +94,8 @@ impl RecentSigns {
                 self.is_held = matches!(record, Record::HoldDownBegan { .. });
                 self.is_held
             }
-            Record::Signal { to, .. } => is_unhealthy && to.is_down(),
+            // It is never the first sign, because probes of the standby site are Down also while users are served.
+            Record::Signal { to, .. } => self.span.is_some() && to.is_down(),
             Record::PreparationBegan { .. } | Record::Requested { .. } => true,
             _ => false,
         };
@@ -164,7 +164,7 @@ impl OutageSpan {
         let current = &mut self.current;
         current.follow_hold(record, at.wall_ms);
         current.follow_knowledge(record, *at);
-        current.recent.follow(record, *at, current.first_sign.is_some());
+        current.recent.follow(record, *at);
         let takeover = self.takeover.as_mut().filter(|run| !run.has_ended);
         match (record, takeover) {
             (Record::Verdict { to: Verdict::Up, .. }, _) if current.alerted.is_none() => *current = Current::default(),
@@ -181,19 +181,21 @@ impl OutageSpan {
                 current.first_sign.get_or_insert(*at);
                 current.is_suspected = true;
                 if let Record::Requested { request } = record {
-                    current.route_ttl_s = request.route_ttl_s;
+                    current.route_ttl_s = Some(request.route_ttl_s.unwrap_or(0));
                 }
             }
             (Record::Alerted { alert, .. }, takeover) if alert.kind == AlertKind::Outage => {
                 let before_ms = u64::try_from(at.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
                 let began = Now { boot_ms: at.boot_ms.saturating_sub(before_ms), wall_ms: alert.since_wall_ms, ..*at };
                 let began = *current.alerted.get_or_insert(began);
-                // A run that starts beside a healthy Nexus causes the outage, and does not answer it.
-                takeover
-                    .into_iter()
-                    .filter(|run| run.served.is_none())
-                    .filter(|run| run.outage_began.is_some() || began.wall_ms < run.run_began.wall_ms)
-                    .for_each(|run| run.outage_began = Some(began));
+                if let Some(run) = takeover.filter(|run| run.served.is_none()) {
+                    if began.wall_ms < run.run_began.wall_ms {
+                        run.outage_began = Some(began);
+                    } else if run.known.is_none() {
+                        // The run has caused this outage, and answers none.
+                        run.outage_began = None;
+                    }
+                }
             }
             (Record::RouteTtl { ttl_s, .. }, _) => self.route_ttl_s = *ttl_s,
             (Record::AlertResolved { kind: AlertKind::Outage, .. }, _) => *current = Current::default(),

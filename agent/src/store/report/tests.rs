@@ -163,6 +163,8 @@ fn a_forced_run_without_an_alert_answers_only_recent_signs() {
         ("a new outage", vec![(590_000, down())], Some(590_000)),
         ("an outage that is alerted during the run", vec![(610_000, alerted(595_000))], Some(595_000)),
         ("an outage that the run causes", vec![(610_000, alerted(605_000))], None),
+        ("the same after a recent sign", vec![(590_000, held()), (610_000, alerted(605_000))], None),
+        ("a probe of the standby site", vec![(590_000, crate::samples::signal("standby-web"))], None),
     ] {
         let authority = Authority::Forced { by: "uid 0".into(), reason: "a test".into() };
         let forced = Box::new(Run { authority, started: at(600_000), ..run() });
