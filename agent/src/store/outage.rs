@@ -32,7 +32,7 @@ struct Current {
     /// A hold-down has begun. Journals of the first release have no alerts.
     is_suspected: bool,
     recent: RecentSigns,
-    /// As the approval request has named it; none without a request.
+    /// The TTL of the route that the approval request has named; none without a request.
     route_ttl_s: Option<u64>,
     /// The first hold-down since the last sign of life.
     held_ms: Option<i64>,
@@ -40,10 +40,10 @@ struct Current {
     held_after_up_ms: BTreeMap<String, Option<i64>>,
 }
 
-/// The latest signs of an outage that have followed each other within [`SITE_FAILS_WITHIN_MS`].
+/// The latest series of signs of an outage. A series ends when there has been no sign for [`SITE_FAILS_WITHIN_MS`].
 #[derive(Debug, Clone, Default)]
 struct RecentSigns {
-    /// The first and the last of them; none if the last is too old.
+    /// The times of the first sign and the last sign; none if the series has ended.
     span: Option<[Now; 2]>,
     /// A verdict that says down is a sign for as long as it lasts, and so is a hold-down.
     is_down: bool,
@@ -52,7 +52,7 @@ struct RecentSigns {
 
 #[derive(Debug, Clone)]
 struct Takeover {
-    /// None if the pair was healthy when the run began.
+    /// None if the run answers no outage: users were served when it began.
     outage_began: Option<Now>,
     known: Option<Now>,
     run_began: Now,
@@ -94,7 +94,7 @@ impl RecentSigns {
                 self.is_held = matches!(record, Record::HoldDownBegan { .. });
                 self.is_held
             }
-            // It is never the first sign, because probes of the standby site are Down also while users are served.
+            // A failed probe never begins a series, because probes of the standby site are Down also while users are served.
             Record::Signal { to, .. } => self.span.is_some() && to.is_down(),
             Record::PreparationBegan { .. } | Record::Requested { .. } => true,
             _ => false,
@@ -149,7 +149,7 @@ impl Current {
 }
 
 impl OutageSpan {
-    /// For records that begin after the TTL of the route was read.
+    /// For a part of the journal that begins after the record of the route's TTL.
     pub fn with_route_ttl(route_ttl_s: u64) -> Self {
         Self { route_ttl_s, ..Self::default() }
     }

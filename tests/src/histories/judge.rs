@@ -101,7 +101,7 @@ pub struct Judge {
     has_unseen_password: bool,
     /// When the daemon first lost its link to gz. Users may still have been served there.
     cut_off_at: Option<Duration>,
-    /// When it was last without that link.
+    /// When the daemon was last without its link to gz.
     cut_off_until: Duration,
     /// Since when gz may have writes that sh lacks.
     diverged_at: Option<Duration>,
