@@ -66,6 +66,12 @@ pub(crate) async fn identity(site: &Site<'_>) -> Option<Identity> {
     site.app().await.ok()?.identity().await?.ok()
 }
 
+/// Whether the Nexus at `site`, whose pod is ready, answers in that pod but not at its address.
+pub(crate) async fn works_only_inside(site: &Site<'_>) -> bool {
+    let (writes, inside) = tokio::join!(site.writes(), timeout(WITHIN, works_inside(site, None, true)));
+    writes == Writes::NoAnswer && inside == Ok(Some(true))
+}
+
 impl App<'_> {
     async fn identity(self) -> Option<Result<Identity, NexusError>> {
         let (ctx, app) = (self.site.ctx, self.for_routine());

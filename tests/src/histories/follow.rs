@@ -154,6 +154,13 @@ impl Play<'_> {
             }
             // `follow_next_at_gz` does that.
             Act::ReprotectOtherSite => false,
+            // The failure of the cancelled run names the ingress of the site that it has tried to start.
+            Act::RemoveObstacle
+                if serde_json::json!(pair.protection).to_string().contains("its ingress controller") =>
+            {
+                sites.world().site(Side::A).nexus.set_ingress_down(false);
+                true
+            }
             // The fault that the last run has met has ended. Any other obstacle comes without a command, and stays a dead end.
             Act::FixDrill | Act::RemoveObstacle => true,
             // These need a person who finds a cause or a backup, so a history that asks for one is at a dead end.
