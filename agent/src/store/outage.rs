@@ -79,9 +79,19 @@ fn says_down(verdict: Verdict) -> bool {
     matches!(verdict, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown)
 }
 
+/// The time `wall_ms`, which lies before `at`, on both clocks.
+fn earlier(at: Now, wall_ms: i64) -> Now {
+    let before_ms = u64::try_from(at.wall_ms.saturating_sub(wall_ms)).unwrap_or(0);
+    Now { boot_ms: at.boot_ms.saturating_sub(before_ms), wall_ms, ..at }
+}
+
 impl RecentSigns {
+    fn lasts(&self) -> bool {
+        self.is_down || self.is_held
+    }
+
     fn follow(&mut self, record: &Record, at: Now) {
-        let has_lasted = self.is_down || self.is_held;
+        let has_lasted = self.lasts();
         self.span = self.span.filter(|[_, last]| has_lasted || between(*last, at) <= SITE_FAILS_WITHIN_MS);
         let is_new_sign = match record {
             Record::Verdict { from, to, .. } => {
@@ -134,10 +144,17 @@ impl Current {
     }
 
     /// An inconclusive probe or a cut link can keep a pair Suspect for weeks while users are served. So a run that starts
-    /// without an alert answers only the recent signs.
-    fn forget_old_signs(&mut self) {
+    /// without an alert answers an outage only if that still lasts: a verdict says down, a hold-down is running, or a probe in
+    /// the evidence of the run has recently become Down.
+    fn forget_old_signs(&mut self, evidence: &Evidence, at: Now) {
         if self.alerted.is_none() {
-            self.first_sign = self.first_sign.and(self.recent.span.map(|[first, _]| first));
+            let down = evidence.signals.iter().filter(|signal| signal.state.is_down());
+            let first_failure = down
+                .map(|signal| earlier(at, signal.since_wall_ms))
+                .filter(|since| between(*since, at) <= SITE_FAILS_WITHIN_MS)
+                .min_by_key(|since| since.wall_ms);
+            let series = self.recent.span.filter(|_| self.recent.lasts() || first_failure.is_some());
+            self.first_sign = self.first_sign.and(series.map(|[first, _]| first).or(first_failure));
             self.known = self.known.filter(|known| self.first_sign.is_some_and(|sign| sign.wall_ms <= known.wall_ms));
         }
     }
@@ -185,9 +202,7 @@ impl OutageSpan {
                 }
             }
             (Record::Alerted { alert, .. }, takeover) if alert.kind == AlertKind::Outage => {
-                let before_ms = u64::try_from(at.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0);
-                let began = Now { boot_ms: at.boot_ms.saturating_sub(before_ms), wall_ms: alert.since_wall_ms, ..*at };
-                let began = *current.alerted.get_or_insert(began);
+                let began = *current.alerted.get_or_insert(earlier(*at, alert.since_wall_ms));
                 if let Some(run) = takeover.filter(|run| run.served.is_none()) {
                     if began.wall_ms < run.run_began.wall_ms {
                         run.outage_began = Some(began);
@@ -200,7 +215,7 @@ impl OutageSpan {
             (Record::RouteTtl { ttl_s, .. }, _) => self.route_ttl_s = *ttl_s,
             (Record::AlertResolved { kind: AlertKind::Outage, .. }, _) => *current = Current::default(),
             (Record::RunStarted { run, .. }, _) => {
-                current.forget_old_signs();
+                current.forget_old_signs(&run.evidence, *at);
                 let routes = run.steps.iter().map(|entry| entry.step).filter(|step| matches!(step, Step::Route(_)));
                 self.takeover = run.kind.takes_over().then(|| Takeover {
                     outage_began: current.alerted.or(current.first_sign),

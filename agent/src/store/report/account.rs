@@ -336,12 +336,13 @@ impl Account {
 
     fn stages(&self, run: &Run) -> Stages {
         let end = self.end_of(run);
+        // An outage that the run has caused is no stage before it. The records of a takeover may begin with an old sign that it does not answer.
         let first = self
             .outage
             .answered()
-            .or(self.outage.began())
+            .or(self.outage.began().filter(|began| began.wall_ms <= run.started.wall_ms))
             .filter(|_| !run.plan().planned)
-            .or(self.began)
+            .or(self.began.filter(|_| !run.kind.takes_over()))
             .unwrap_or(run.started);
         let known = self.outage.known_before_run().filter(|_| !run.plan().planned);
         let waited_ms = known.map_or(0, |_| run.waited_ms(end));

@@ -165,6 +165,7 @@ fn a_forced_run_without_an_alert_answers_only_recent_signs() {
         ("an outage that the run causes", vec![(610_000, alerted(605_000))], None),
         ("the same after a recent sign", vec![(590_000, held()), (610_000, alerted(605_000))], None),
         ("a probe of the standby site", vec![(590_000, crate::samples::signal("standby-web"))], None),
+        ("an outage that has just passed", vec![(580_000, down()), (590_000, back())], None),
     ] {
         let authority = Authority::Forced { by: "uid 0".into(), reason: "a test".into() };
         let forced = Box::new(Run { authority, started: at(600_000), ..run() });
@@ -175,6 +176,32 @@ fn a_forced_run_without_an_alert_answers_only_recent_signs() {
         ];
         journal.extend(records.into_iter().map(|(ms, record)| (at(ms), record)));
         journal.sort_by_key(|(at, _)| at.boot_ms);
+
+        let report = report(&entries(journal), &run_id()).unwrap();
+
+        assert_eq!(report.course.outage_wall_ms, began_ms.map(|ms| at(ms).wall_ms), "{case}");
+        assert_eq!(report.stages.total_ms, 620_000 - began_ms.unwrap_or(600_000), "{case}");
+    }
+}
+
+#[test]
+fn a_forced_run_answers_a_probe_only_if_that_has_recently_failed() {
+    let (failed, inconclusive) = (Reading::Down(Reason::Refused), Reading::Unknown(Reason::Unmapped));
+    for (case, suspect_ms, state, since_ms, began_ms) in [
+        ("a probe that has just failed", 590_000, failed, 590_000, Some(590_000)),
+        ("the same beside an old inconclusive probe", 0, failed, 590_000, Some(590_000)),
+        ("a link that was cut long ago", 0, failed, 0, None),
+        ("a probe that has just become inconclusive", 590_000, inconclusive, 590_000, None),
+    ] {
+        let signal = SignalEvidence { name: "api".into(), state, since_wall_ms: at(since_ms).wall_ms };
+        let evidence = Evidence { verdict: Verdict::Suspect, signals: vec![signal], ..run().evidence };
+        let authority = Authority::Forced { by: "uid 0".into(), reason: "a test".into() };
+        let forced = Box::new(Run { authority, evidence, started: at(600_000), ..run() });
+        let journal = vec![
+            (at(suspect_ms), crate::samples::verdict()),
+            (at(600_000), Record::RunStarted { pair: pair(), run: forced }),
+            (at(620_000), intent(Step::Recheck, 1)),
+        ];
 
         let report = report(&entries(journal), &run_id()).unwrap();
 
