@@ -66,9 +66,13 @@ pub(crate) async fn identity(site: &Site<'_>) -> Option<Identity> {
     site.app().await.ok()?.identity().await?.ok()
 }
 
-/// Whether the Nexus at `site`, whose pod is ready, answers in that pod but not at its address.
+/// Whether the Nexus at `site` works in its pod, but does not answer at its address.
 pub(crate) async fn works_only_inside(site: &Site<'_>) -> bool {
-    let (writes, inside) = tokio::join!(site.writes(), timeout(WITHIN, works_inside(site, None, true)));
+    let inside = async {
+        let pods = site.ctx.bundle().ok()?.read_pods(site.kube().ok()?).await.ok()?;
+        works_inside(site, None, pods::is_ready(pods.container()?.pod)).await
+    };
+    let (writes, inside) = tokio::join!(site.writes(), timeout(WITHIN, inside));
     writes == Writes::NoAnswer && inside == Ok(Some(true))
 }
 
