@@ -22,7 +22,9 @@ pub(super) fn while_stuck(situation: &Situation<'_>) -> Option<Advice> {
 pub(super) fn past_step(situation: &Situation<'_>, at: &StuckStep) -> Advice {
     // No retry helps while the Nexus that the run works with has a fault of its own.
     let is_active_here = situation.intent.active == Some(Site::Local) && matches!(situation.users, Users::NotServed);
-    if let Some(remedy) = causes::fault_here(situation).filter(|remedy| is_active_here && remedy.next.act().is_some()) {
+    let is_not_our_doing = !situation.left.may_restrict_here && situation.intent.serving == Site::Local;
+    let remedy = if is_not_our_doing { causes::remedy(situation) } else { causes::fault_here(situation) };
+    if let Some(remedy) = remedy.filter(|remedy| is_active_here && remedy.next.act().is_some()) {
         return remedy.named(", fault");
     }
     let (advice, site) = (with_remedy(situation, at), situation.name(Site::Remote));

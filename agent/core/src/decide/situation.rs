@@ -41,7 +41,11 @@ pub(crate) fn read_situation<'s>(pair: &'s Facts<'_>, users: Users<'s>) -> Situa
         second_writer: None,
         question: None,
         intent: read_intent(pair),
-        left: LeftByDaemon { can_restart: can_restart(pair), uploads: stopped_uploads(pair) },
+        left: LeftByDaemon {
+            can_restart: can_restart(pair),
+            may_restrict_here: pair.durable.may_restrict_here(),
+            uploads: stopped_uploads(pair),
+        },
         local: site_state(pair, Site::Local, sites),
         remote: site_state(pair, Site::Remote, sites),
         route: route_state(pair),

@@ -170,6 +170,12 @@ impl DurablePair {
             && self.outstanding.remote.restrictions().any(|one| one.purpose != StopPurpose::Overwrite)
     }
 
+    /// Whether the daemon may be the reason that Nexus at this site is stopped or read-only. A return is not, until it stops the uploads.
+    pub(crate) fn may_restrict_here(&self) -> bool {
+        self.outstanding.local.restrictions().next().is_some()
+            || self.open_run().is_some_and(|run| run.kind.takes_over())
+    }
+
     /// The run that has not ended yet, if any.
     pub fn open_run(&self) -> Option<&Run> {
         self.run.as_ref().filter(|run| !run.has_ended())

@@ -161,6 +161,8 @@ pub(crate) struct Intent {
 pub(crate) struct LeftByDaemon {
     /// Whether a run has left Nexus at the other site stopped or read-only, and the daemon could undo that.
     pub can_restart: bool,
+    /// Whether a run may be the reason that Nexus at this site is stopped or read-only.
+    pub may_restrict_here: bool,
     /// Whether a return has stopped the uploads to this site, and the service is still here.
     pub uploads: Option<StoppedUploads>,
 }

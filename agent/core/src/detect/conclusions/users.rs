@@ -143,8 +143,10 @@ pub(crate) fn refuses_writes_here(pair: &Facts<'_>) -> bool {
             Duration::from_millis(pair.now.wall_ms.abs_diff(at.wall_ms)) >= pair.policy.blind_page
         })
     };
+    let is_about_to_change =
+        |run: &Run| pair.durable.may_restrict_here() && run.stuck().next().is_none() && !is_late(run);
     pair.serving_site() == Site::Local
-        && pair.durable.open_run().is_none_or(|run| run.stuck().next().is_some() || is_late(run))
+        && !pair.durable.open_run().is_some_and(is_about_to_change)
         && pair
             .sites()
             .is_some_and(|sites| sites.local.nexus == Writes::Refused && sites.route.site() != Some(Site::Remote))
