@@ -37,6 +37,7 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
         roles(&local, &images),
         roles(&remote, &images),
     );
+    let RemoteVolume { state: remote_volume, is_mark_of_copy } = remote_volume;
     // The old site may come back with a newer Nexus than any recovery point has recorded. A fence or an operator may delete it soon.
     let is_old_site_back =
         local_nexus == Writes::Accepted && remote_nexus != Writes::NoAnswer && remote_volume != VolumeState::Unknown;
@@ -70,6 +71,7 @@ pub async fn read(ctx: &ReadContext, known: &[Mapping]) -> (SitesReading, Option
         clients: clients.ok().and_then(Result::ok),
         stayed,
         is_prepared_ready,
+        is_mark_of_copy,
     };
     (sites, route.ttl)
 }
@@ -128,8 +130,13 @@ async fn roles(site: &Site<'_>, images: &[ImageName]) -> BTreeMap<ImageName, Ima
     join_all(images.iter().cloned().map(role)).await.into_iter().flatten().collect()
 }
 
+struct RemoteVolume {
+    state: VolumeState,
+    is_mark_of_copy: bool,
+}
+
 /// If the active site cannot be read, its copy here still shows the mark of an overwrite.
-async fn remote_volume(ctx: &ReadContext) -> VolumeState {
+async fn remote_volume(ctx: &ReadContext) -> RemoteVolume {
     let of_copy = async {
         let images = claims::images_of(ctx);
         let ([image], true) = (&images[..], ctx.uses_clone()) else { return Ok(VolumeState::Unknown) };
@@ -139,8 +146,11 @@ async fn remote_volume(ctx: &ReadContext) -> VolumeState {
         })
     };
     match or_unknown(ctx, claims::at_active_site(ctx)).await {
-        VolumeState::Unknown => or_unknown(ctx, of_copy).await,
-        state => state,
+        VolumeState::Unknown => {
+            let state = or_unknown(ctx, of_copy).await;
+            RemoteVolume { is_mark_of_copy: state != VolumeState::Unknown, state }
+        }
+        state => RemoteVolume { state, is_mark_of_copy: false },
     }
 }
 

@@ -25,7 +25,7 @@ use understudy_agent::journal::{self, Entry};
 use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
     Authority, Concern, Doubt, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record,
-    RecoveryPoint, Role, Run, RunId, RunKind, Step, StepResult,
+    RecoveryPoint, Role, Run, RunId, RunKind, Step, StepResult, VolumeState,
 };
 use understudy_fakes::ceph::model::Image;
 use understudy_fakes::effects::Kind;
@@ -473,11 +473,7 @@ impl Judge {
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
         );
-        let is_mixture = sites.world().ceph.inspect(Side::B, &sites.world().plan.image(), is_marked) == Some(true);
-        ensure!(
-            !is_mixture || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
-            "false status: a promotion of a partly overwritten copy is offered"
-        );
+        self.check_marks(sites, pair)?;
         let (ceph, image) = (&sites.world().ceph, sites.world().plan.image());
         let exists = |name: String, time: String| {
             ceph.inspect(Side::B, &image, |copy| copy.snaps.iter().any(|snap| snap.name == name)) == Some(true)
@@ -503,6 +499,25 @@ impl Judge {
         let hidden = self.held("hidden outage", down >= NOTICED_WITHIN && !pair.protection.reasons.iter().any(is_said));
         ensure!(hidden < NOTICED_WITHIN / 3, "false status: {state:?}, and users are not served");
         ensure!(up < 2 * NOTICED_WITHIN || state != ProtectionState::Down, "false status: Down, and users are served");
+        Ok(())
+    }
+
+    /// The copy at sh has the mark of an overwrite for longer than the image at gz.
+    fn check_marks(&mut self, sites: &Sites, pair: &PairView) -> anyhow::Result<()> {
+        let world = sites.world();
+        let [at_gz, at_sh] = Side::BOTH.map(|side| world.ceph.inspect(side, &world.plan.image(), is_marked));
+        ensure!(
+            at_sh != Some(true) || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
+            "false status: a promotion of a partly overwritten copy is offered"
+        );
+        let is_called_overwritten = pair.protection.reasons.contains(&Concern::WrongVolume)
+            && pair.reading.iter().any(|one| matches!(one.sites.remote.volume, VolumeState::Overwritten { .. }));
+        // Without its journal, the daemon cannot know that the overwrite has ended.
+        let is_false = is_called_overwritten && at_gz == Some(false) && !self.has_lost_state;
+        ensure!(
+            self.held("intact image is called overwritten", is_false) < NOTICED_WITHIN,
+            "false status: the intact image at gz is called partly overwritten"
+        );
         Ok(())
     }
 

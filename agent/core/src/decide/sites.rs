@@ -22,6 +22,7 @@ const READ_WITHIN_MS: i64 = 15_000;
 
 /// Applies a reading that began at `started_ms`.
 pub(crate) fn read_sites(pair: &mut Effects<'_>, memory: &mut RunState, started_ms: u64, sites: &SitesReading) {
+    let sites = &without_outdated_mark(pair, started_ms, sites);
     let role_since_ms = pair.watch.role_since_ms;
     let readings = pair.site_readings_mut();
     let newest_ms = readings.newest.as_ref().map_or(0, |(at_ms, _)| *at_ms);
@@ -50,6 +51,22 @@ pub(crate) fn read_sites(pair: &mut Effects<'_>, memory: &mut RunState, started_
     } else {
         follow_users_to_site(pair, memory, sites);
     }
+}
+
+/// The mark of an overwrite that has ended says nothing about the image at the other site (L8). A reading may have begun before that
+/// end, and the copy keeps the mark until it has caught up.
+fn without_outdated_mark(pair: &Facts<'_>, started_ms: u64, sites: &SitesReading) -> SitesReading {
+    let is_outdated = |ended_ms| match sites.is_mark_of_copy {
+        true => pair.may_copy_be_mixed(),
+        false => (started_ms..=pair.now.boot_ms).contains(&pair.now.boot_ms_at(ended_ms)),
+    };
+    let mut sites = sites.clone();
+    if matches!(sites.remote.volume, VolumeState::Overwritten { .. })
+        && pair.durable.overwrite.and_then(|overwrite| overwrite.ended_wall_ms).is_some_and(is_outdated)
+    {
+        (sites.remote.volume, sites.is_mark_of_copy) = (VolumeState::Unknown, false);
+    }
+    sites
 }
 
 /// Journals the volumes if they have changed.

@@ -125,6 +125,9 @@ impl Facts<'_> {
         if self.is_image_unused() {
             return self.why_unprotected();
         }
+        if let Some(why) = self.why_copy_may_be_mixed().filter(|_| !self.run_kind().is_takeover()) {
+            return Some(why);
+        }
         let not_read = || Some(format!("the images at {here} were not read yet"));
         let Some((_, facts)) = &self.watch.seen.mirror else { return not_read() };
         if let Some(why) = facts.images.iter().find_map(|image| why_of(self, image)) {

@@ -51,6 +51,12 @@ impl Facts<'_> {
         matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. })
     }
 
+    /// Whether the copy may be from the middle of an overwrite, whatever mark the image at the other site has.
+    pub(crate) fn may_copy_be_mixed(&self) -> bool {
+        let mut copies = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+        copies.any(|copy| self.durable.may_be_mixed(copy))
+    }
+
     /// The takeover that has failed in this outage, if an older recovery point would not help.
     pub(crate) fn failed_takeover(&self) -> Option<&Run> {
         self.tried(RunKind::Takeover).filter(|_| has_clone_failed(self))
@@ -85,8 +91,11 @@ impl Facts<'_> {
     pub(super) fn promoted_points(&self) -> Vec<ImagePoint> {
         let times = &self.durable.times;
         let promoted = &self.durable.promoted;
-        let in_doubt =
-            |image: &ImageFacts| self.durable.in_doubt_mark(image).is_some() || self.durable.differs(&image.image);
+        let in_doubt = |image: &ImageFacts| {
+            self.durable.in_doubt_mark(image).is_some()
+                || self.durable.differs(&image.image)
+                || self.durable.may_be_mixed(image)
+        };
         let began_ms = self.durable.moving_run().map(|run| run.started.wall_ms);
         let data_time_ms = |taken_ms| self.durable.clients.data_time_ms(taken_ms, began_ms);
         let point = |facts| consistency_point(facts, times, promoted, data_time_ms, in_doubt);

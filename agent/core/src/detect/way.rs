@@ -19,6 +19,9 @@ impl Facts<'_> {
             _ if self.is_copy_marked() => {
                 format!("the copy at {} is partly overwritten, and must not be promoted", self.site(Site::Local))
             }
+            _ if let Some(why) = self.why_copy_may_be_mixed() => {
+                format!("{why}. `{force}` promotes it, unless it has the mark of that overwrite")
+            }
             Some(_) if self.damaged_point().is_some() => {
                 format!("no older point is left, and a promotion would have the same damage. `{force}` promotes anyway")
             }
@@ -36,6 +39,17 @@ impl Facts<'_> {
             _ => return None,
         };
         Some(why_no_clone(self).map_or(why.clone(), |no_clone| format!("{no_clone}; {why}")))
+    }
+
+    /// Why a promotion may leave a mixture, although the image at the other site is not known to be one.
+    pub(super) fn why_copy_may_be_mixed(&self) -> Option<String> {
+        let (here, there) = (self.site(Site::Local), self.site(Site::Remote));
+        self.may_copy_be_mixed().then(|| {
+            format!(
+                "the copy at {here} may be a mixture of old and new data, because it is from the time when a restore or a return \
+                 overwrote the image at {there}"
+            )
+        })
     }
 
     /// The recovery point to try once more, after an operator has fixed what its clone failed for.

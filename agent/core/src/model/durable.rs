@@ -15,6 +15,7 @@ use super::legacy::{self, OlderNotes};
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::outstanding::{Outstanding, StopPurpose};
+use super::overwrite::Overwrite;
 use super::public_name::UnreadSwitch;
 use super::recovery::{ClockSetBack, RecoveryPoint};
 use super::recovery_points::{History, Pin};
@@ -130,6 +131,9 @@ pub struct DurablePair {
     /// When the last restore that began to overwrite the image has ended, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_wall_ms: Option<i64>,
+    /// When a restore or a return has last overwritten the image at the other site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overwrite: Option<Overwrite>,
     /// The last drill that has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,

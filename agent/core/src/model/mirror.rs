@@ -131,6 +131,15 @@ impl SourceTimes {
         self.get(image, snapshot).is_none_or(|known| time_ms > known)
     }
 
+    /// The snapshot of `copy` that a forced promotion would leave, or the newest one before it whose time is known.
+    pub(super) fn left_by_promotion(&self, copy: &ImageFacts) -> Option<(u64, i64)> {
+        let newest = copy.newest_complete?;
+        match copy.syncing {
+            Some(_) => self.latest(&copy.image, ..newest),
+            None => self.latest(&copy.image, ..=newest),
+        }
+    }
+
     /// Records when the primary took `snapshot`. The latest of several reported times counts. Each comes from a status
     /// that was read before the snapshots were listed, so it is never later than the real time.
     pub fn learn(&mut self, image: &ImageName, snapshot: u64, time_ms: i64) {
@@ -259,7 +268,7 @@ pub type Promoted = BTreeMap<ImageName, ImagePoint>;
 /// The point is unknown for a partly copied demotion and for a copy in doubt (X5).
 ///
 /// - `data_time_ms`: the time of the data in a snapshot of this time. It is earlier if its writer has lost Ceph.
-/// - `in_doubt`: whether a copy may lack an object, whatever Ceph reports.
+/// - `in_doubt`: whether a copy may lack an object or be a mixture, whatever Ceph reports.
 pub fn consistency_point(
     facts: &MirrorFacts,
     times: &SourceTimes,
@@ -278,11 +287,7 @@ pub fn consistency_point(
 
 fn point_of(facts: &ImageFacts, times: &SourceTimes, is_intact: bool) -> ImagePoint {
     let mid_sync = facts.syncing.is_some();
-    let counted = match facts.newest_complete {
-        None => None,
-        Some(newest) if mid_sync => times.latest(&facts.image, ..newest),
-        Some(newest) => times.latest(&facts.image, ..=newest),
-    };
+    let counted = times.left_by_promotion(facts);
     // The content of the head is unknown if the image is primary or has an orphan snapshot.
     let counted = counted.filter(|_| is_intact && !facts.orphan && !facts.primary);
     ImagePoint {

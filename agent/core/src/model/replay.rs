@@ -3,6 +3,7 @@
 //! The core applies exactly the record that it journals, so replaying the journal always gives the same state.
 
 mod outstanding;
+mod overwrite;
 
 use std::collections::BTreeMap;
 
@@ -102,6 +103,7 @@ impl DurablePair {
         let role_before = self.role.clone();
         self.apply_to_pair(record, at);
         self.fold_outstanding(record, &role_before, at);
+        self.fold_overwrite(record, at);
         self.follow_silence(record, at);
         self.follow_waits(at);
     }
@@ -591,6 +593,7 @@ impl DurablePair {
             let in_doubt = |image: &ImageFacts| {
                 interrupted.in_doubt_mark(image, Some(&run.id)).is_some()
                     || self.comparisons.get(&image.image).is_some_and(|known| !known.differing.is_empty())
+                    || self.overwrite.is_some_and(|overwrite| overwrite.may_have_mixed(image, times, clock_error))
             };
             let named_ms = run.evidence.points.iter().filter_map(|point| point.source_time_ms).max();
             // The fence deletes the pod that has shown the silence, so the time at the start of the run stays.
@@ -616,6 +619,11 @@ impl DurablePair {
     /// Whether the copy of `image` is known to lack data (X5).
     pub fn differs(&self, image: &ImageName) -> bool {
         self.comparisons.get(image).is_some_and(|known| !known.differing.is_empty())
+    }
+
+    /// Whether a promotion of `copy` may leave data from the middle of a restore or a return (X8).
+    pub fn may_be_mixed(&self, copy: &ImageFacts) -> bool {
+        self.overwrite.is_some_and(|overwrite| overwrite.may_have_mixed(copy, &self.times, self.clock_error_ms))
     }
 
     /// Whether users are served from a clone at this site, so that a return is still possible. The last run counts only

@@ -36,6 +36,9 @@ pub struct SitesReading {
     /// Whether the pod of Nexus is ready, if the PVC at the daemon's site leads to a prepared clone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_prepared_ready: Option<bool>,
+    /// Whether the other site could not be read, and its volume is called overwritten because the copy here has that mark.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_mark_of_copy: bool,
 }
 
 impl SitesReading {

@@ -33,6 +33,7 @@ mod observe;
 mod on_clone;
 mod outstanding;
 mod overlap;
+mod overwritten;
 mod own_network;
 mod planned;
 mod points;

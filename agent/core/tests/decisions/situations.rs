@@ -408,6 +408,7 @@ impl Sites {
             targets: self.route.into_iter().enumerate().map(target).collect(),
             clients: None,
             is_prepared_ready: None,
+            is_mark_of_copy: false,
             stayed: matches!(self.here, Here::Stayed(_)).then(|| "nexus-99".into()),
         };
         let writers = Writers { remote: sites.remote.nexus, local: sites.local.nexus, route: sites.route };

@@ -316,7 +316,7 @@ fn a_run_that_is_stuck_without_its_image_is_to_be_abandoned() {
 }
 
 /// Ends the removal of a clone.
-fn clean_up(world: &mut World) {
+pub fn clean_up(world: &mut World) {
     world.run(world.policy.pairs[0].plan.lease_margin.as_secs() + 1);
     world.done(Step::Discard);
     world.run(2);

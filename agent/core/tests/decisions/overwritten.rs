@@ -1,0 +1,138 @@
+//! After a restore has overwritten the image, the copy here may still be from the middle of that step (X8).
+
+use understudy_core::*;
+
+use crate::common::*;
+use crate::way_to_serve::clean_up;
+
+#[test]
+fn a_failover_uses_an_old_recovery_point_rather_than_a_snapshot_from_the_middle_of_a_restore() {
+    let mut world = restored();
+
+    lose_the_site(&mut world);
+
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Takeover));
+}
+
+#[test]
+fn a_snapshot_from_after_the_restore_is_promoted_if_that_loses_less() {
+    let mut world = restored();
+    copy_a_snapshot(&mut world);
+
+    lose_the_site(&mut world);
+
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Failover));
+}
+
+#[test]
+fn a_snapshot_from_before_the_restore_is_no_mixture() {
+    let mut world = overwriting();
+    world.play_until(None);
+
+    lose_the_site(&mut world);
+
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Failover));
+}
+
+/// The newest complete snapshot is intact, so the copy has no mark. But a forced promotion goes back to the one before it.
+#[test]
+fn during_the_next_sync_a_promotion_needs_a_consent_that_names_the_mixture() {
+    let mut world = restored();
+    copy_a_snapshot(&mut world);
+    world.syncing = Some(world.newest + 1);
+    lose_the_site(&mut world);
+
+    world.fail(Step::Clone, Failure::Permanent);
+    clean_up(&mut world);
+
+    assert_eq!(world.request(), None);
+    let refusal = world.force(Some(86_400_000)).expect_err("the loss is unknown");
+    assert!(refusal.why.contains("may be a mixture of old and new data"), "{refusal:?}");
+    world.force(Some(ANY_LOSS)).expect("an operator may accept that");
+}
+
+#[test]
+fn the_step_of_a_promotion_finds_an_unknown_loss_for_such_a_snapshot() {
+    let mut world = restored();
+    copy_a_snapshot(&mut world);
+    lose_the_site(&mut world);
+    world.approve().expect("the copy is intact");
+    world.play_until(Some(Step::ConsistencyPoint));
+
+    world.syncing = Some(world.newest + 1);
+    world.done(Step::ConsistencyPoint);
+
+    assert_eq!(world.run_state().bound, Some(LossBound::Infinite));
+}
+
+#[test]
+fn the_mark_on_the_copy_counts_for_the_image_only_if_the_last_restore_does_not_explain_it() {
+    for has_caught_up in [false, true] {
+        let mut world = restored();
+        if has_caught_up {
+            copy_a_snapshot(&mut world);
+        }
+
+        read_mark(&mut world, 0, true);
+
+        assert_eq!(is_called_overwritten(&world), has_caught_up);
+    }
+}
+
+#[test]
+fn the_end_of_the_overwrite_outranks_a_mark_that_was_read_before_it() {
+    let mut world = overwriting();
+    read_mark(&mut world, 0, false);
+    assert!(is_called_overwritten(&world));
+    world.run(2);
+
+    world.done(Step::Overwrite);
+    assert!(!is_called_overwritten(&world));
+    read_mark(&mut world, 1000, false);
+    assert!(!is_called_overwritten(&world), "that reading began during the step");
+
+    world.run(2);
+    read_mark(&mut world, 0, false);
+    assert!(is_called_overwritten(&world), "something else has begun to overwrite the image");
+}
+
+/// The recovery points are much older than the copy, so a promotion would lose less.
+fn overwriting() -> World {
+    let mut world = World::with_points(cloning(), &[120, 60]);
+    world.advancing = false;
+    copy_a_snapshot(&mut world);
+    world.command(restore(world.points[0], Some(86_400_000))).expect("the loss is accepted");
+    world.play_until(Some(Step::Overwrite));
+    world
+}
+
+/// The restore has ended, and the newest snapshot of the copy was taken during its step `overwrite`.
+fn restored() -> World {
+    let mut world = overwriting();
+    copy_a_snapshot(&mut world);
+    world.play_until(None);
+    world
+}
+
+fn copy_a_snapshot(world: &mut World) {
+    world.run(5);
+    world.newest += 1;
+    let image = ImageFacts { source_time_ms: Some(world.now.wall_ms - 1000), ..world.image() };
+    let facts = MirrorFacts { images: vec![image] };
+    world.event(Event::MirrorRead { pair: PAIR, probe: 3, started_ms: world.now.boot_ms, facts });
+}
+
+fn lose_the_site(world: &mut World) {
+    world.sees = DEAD;
+    world.run(60);
+}
+
+fn read_mark(world: &mut World, began_ms_ago: u64, is_mark_of_copy: bool) {
+    let remote = SiteReading { volume: VolumeState::Overwritten { image: "rbd/data".into() }, ..Default::default() };
+    let sites = Box::new(SitesReading { remote, is_mark_of_copy, ..Default::default() });
+    world.event(Event::SitesRead { pair: PAIR, started_ms: world.now.boot_ms - began_ms_ago, sites, ttl_s: None });
+}
+
+fn is_called_overwritten(world: &World) -> bool {
+    matches!(world.durable().volumes.remote, VolumeState::Overwritten { .. })
+}
