@@ -473,7 +473,7 @@ impl Judge {
             two_in_view < NOTICED_WITHIN || state == ProtectionState::TwoWriters,
             "two writers: the pair is {state:?}"
         );
-        self.check_marks(sites, pair)?;
+        self.check_marks(sites, pair, is_served)?;
         let (ceph, image) = (&sites.world().ceph, sites.world().plan.image());
         let exists = |name: String, time: String| {
             ceph.inspect(Side::B, &image, |copy| copy.snaps.iter().any(|snap| snap.name == name)) == Some(true)
@@ -503,7 +503,7 @@ impl Judge {
     }
 
     /// The copy at sh has the mark of an overwrite for longer than the image at gz.
-    fn check_marks(&mut self, sites: &Sites, pair: &PairView) -> anyhow::Result<()> {
+    fn check_marks(&mut self, sites: &Sites, pair: &PairView, is_served: bool) -> anyhow::Result<()> {
         let world = sites.world();
         let [at_gz, at_sh] = Side::BOTH.map(|side| world.ceph.inspect(side, &world.plan.image(), is_marked));
         ensure!(
@@ -512,8 +512,8 @@ impl Judge {
         );
         let is_called_overwritten = pair.protection.reasons.contains(&Concern::WrongVolume)
             && pair.reading.iter().any(|one| matches!(one.sites.remote.volume, VolumeState::Overwritten { .. }));
-        // Without its journal, the daemon cannot know that the overwrite has ended.
-        let is_false = is_called_overwritten && at_gz == Some(false) && !self.has_lost_state;
+        // Without its journal, only a Nexus that serves can show the daemon that the overwrite has ended.
+        let is_false = is_called_overwritten && at_gz == Some(false) && (is_served || !self.has_lost_state);
         ensure!(
             self.held("intact image is called overwritten", is_false) < NOTICED_WITHIN,
             "false status: the intact image at gz is called partly overwritten"

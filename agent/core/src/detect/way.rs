@@ -20,7 +20,7 @@ impl Facts<'_> {
                 format!("the copy at {} is partly overwritten, and must not be promoted", self.site(Site::Local))
             }
             _ if let Some(why) = self.why_copy_may_be_mixed() => {
-                format!("{why}. `{force}` promotes it, unless it has the mark of that overwrite")
+                format!("{why}. `{force} --accept-loss unknown` promotes it, unless it has the mark of that overwrite")
             }
             Some(_) if self.damaged_point().is_some() => {
                 format!("no older point is left, and a promotion would have the same damage. `{force}` promotes anyway")

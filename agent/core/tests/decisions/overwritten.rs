@@ -36,7 +36,7 @@ fn a_snapshot_from_before_the_restore_is_no_mixture() {
 
 /// The newest complete snapshot is intact, so the copy has no mark. But a forced promotion goes back to the one before it.
 #[test]
-fn during_the_next_sync_a_promotion_needs_a_consent_that_names_the_mixture() {
+fn during_the_next_sync_a_promotion_needs_the_consent_to_an_unknown_loss() {
     let mut world = restored();
     copy_a_snapshot(&mut world);
     world.syncing = Some(world.newest + 1);
@@ -46,9 +46,23 @@ fn during_the_next_sync_a_promotion_needs_a_consent_that_names_the_mixture() {
     clean_up(&mut world);
 
     assert_eq!(world.request(), None);
+    let advice = world.view().protection.advice.unwrap_or_default();
+    assert!(advice.contains("--reason promote-anyway --accept-loss unknown`"), "{advice}");
     let refusal = world.force(Some(86_400_000)).expect_err("the loss is unknown");
     assert!(refusal.why.contains("may be a mixture of old and new data"), "{refusal:?}");
     world.force(Some(ANY_LOSS)).expect("an operator may accept that");
+}
+
+#[test]
+fn a_second_restore_does_not_hide_the_mixture_of_the_first() {
+    let mut world = restored();
+    copy_a_snapshot(&mut world);
+    world.command(restore(world.points[1], Some(86_400_000))).expect("the loss is accepted");
+    world.play_until(None);
+
+    world.syncing = Some(world.newest + 1);
+
+    assert!(world.durable().may_be_mixed(&world.image()));
 }
 
 #[test]

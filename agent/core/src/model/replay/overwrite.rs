@@ -27,12 +27,14 @@ impl DurablePair {
         }
     }
 
-    /// An earlier overwrite counts as a part of this one, unless the copy has got past it.
+    /// An earlier overwrite counts as a part of this one, unless the copy is two snapshots past it: a promotion may go back by one.
     fn begin_overwrite(&mut self) {
         // The pair has one image. Other times are of an image that it had earlier.
-        let newest = self.times.0.keys().filter_map(|image| self.times.latest(image, ..)).max_by_key(|(_, ms)| *ms);
+        let of_image = self.times.0.values().max_by_key(|times| times.values().next_back());
+        let mut known = of_image.into_iter().flatten().rev().map(|(snapshot, taken_ms)| (*snapshot, *taken_ms));
+        let (newest, before) = (known.next(), known.next());
         let is_past =
-            |earlier: &Overwrite| newest.is_some_and(|(_, taken_ms)| earlier.is_before(taken_ms, self.clock_error_ms));
+            |earlier: &Overwrite| before.is_some_and(|(_, taken_ms)| earlier.is_before(taken_ms, self.clock_error_ms));
         let last_intact = match self.overwrite.filter(|earlier| !is_past(earlier)) {
             Some(earlier) => earlier.last_intact,
             None => newest.map(|(snapshot, _)| snapshot),
