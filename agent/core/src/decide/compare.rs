@@ -27,6 +27,12 @@ pub(crate) fn compare_copy(pair: &mut Effects<'_>) {
         pair.comparing_mut().due_ms = now.boot_ms;
     }
     pair.comparing_mut().has_ended &= is_followed && pair.watch.hold.is_none();
+    // The pair is at risk until the comparison has started over, so that does not wait for the usual time.
+    let mut known = pair.rules.images.iter().filter_map(|image| pair.durable.comparisons.get(image));
+    if known.any(|known| known.is_before_gap(&pair.durable.clients)) && pair.watch.comparing.failing.is_none() {
+        let state = pair.comparing_mut();
+        state.due_ms = state.due_ms.min((now + AFTER_POSTPONED).boot_ms);
+    }
     let point = pair.durable.point.filter(|_| pair.rules.plan.clone.is_some());
     let state = &pair.watch.comparing;
     let has_new_point = point.is_some() && point != state.requested;
