@@ -25,7 +25,7 @@ use understudy_agent::journal::{self, Entry};
 use understudy_checker::{Checker, JournalEntry};
 use understudy_core::{
     Authority, Concern, Doubt, Ending, LossBound, OperatorCommand, PairView, PointComparison, ProtectionState, Record,
-    RecoveryPoint, Role, Run, RunId, RunKind, Step, StepResult, VolumeState,
+    RecoveryPoint, Role, Run, RunId, RunKind, Step, StepResult,
 };
 use understudy_fakes::ceph::model::Image;
 use understudy_fakes::effects::Kind;
@@ -510,10 +510,8 @@ impl Judge {
             at_sh != Some(true) || pair.request.as_ref().is_none_or(|one| !one.kind.is_failover()),
             "false status: a promotion of a partly overwritten copy is offered"
         );
-        let is_called_overwritten = pair.protection.reasons.contains(&Concern::WrongVolume)
-            && pair.reading.iter().any(|one| matches!(one.sites.remote.volume, VolumeState::Overwritten { .. }));
-        // Without its journal, only a Nexus that serves can show the daemon that the overwrite has ended.
-        let is_false = is_called_overwritten && at_gz == Some(false) && (is_served || !self.has_lost_state);
+        let is_called_overwritten = pair.alerts.iter().any(|alert| alert.cause.contains("has partly overwritten"));
+        let is_false = is_called_overwritten && at_gz == Some(false) && is_served;
         ensure!(
             self.held("intact image is called overwritten", is_false) < NOTICED_WITHIN,
             "false status: the intact image at gz is called partly overwritten"

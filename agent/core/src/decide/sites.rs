@@ -10,7 +10,7 @@ use super::route::{SETTLED, change_role_by_route, follow_route, why_operator_out
 use crate::detect::{Effects, Facts, due};
 use crate::model::{
     Actor, Alert, CloneUsage, DurablePair, Ending, ImageRole, PageKind, Phase, Problem, Record, Role, Routed, Run,
-    Site, SitesReading, Step, VolumeState, Writes,
+    Site, SitesReading, Step, VolumeState,
 };
 use crate::run::RunState;
 
@@ -54,12 +54,11 @@ pub(crate) fn read_sites(pair: &mut Effects<'_>, memory: &mut RunState, started_
 }
 
 /// The mark of an overwrite that has ended says nothing about the image at the other site (L8). A reading may have begun before that
-/// end, and the copy keeps the mark until it has caught up. The journal of that end may be lost, so the mark of the copy alone is never
-/// held against a Nexus that takes uploads.
+/// end, and the copy keeps the mark until it has caught up.
 fn without_outdated_mark(pair: &Facts<'_>, started_ms: u64, sites: &SitesReading) -> SitesReading {
     let ended_ms = pair.durable.overwrite.and_then(|overwrite| overwrite.ended_wall_ms);
     let is_outdated = match sites.is_mark_of_copy {
-        true => ended_ms.is_some() && pair.may_copy_be_mixed() || sites.remote.nexus == Writes::Accepted,
+        true => ended_ms.is_some() && pair.may_copy_be_mixed(),
         false => ended_ms.is_some_and(|ms| (started_ms..=pair.now.boot_ms).contains(&pair.now.boot_ms_at(ms))),
     };
     let mut sites = sites.clone();

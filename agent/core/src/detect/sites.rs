@@ -150,11 +150,21 @@ impl Facts<'_> {
         facts.images.iter().find(|image| image.primary && *at_ms >= self.watch.role_since_ms).map(|image| &image.image)
     }
 
+    /// Whether only the mark of the copy says that the image at the other site is partly overwritten. That happens after a lost
+    /// journal, and the overwrite may have ended.
+    pub(crate) fn is_only_copy_marked(&self) -> bool {
+        let is_unfinished = self.durable.overwrite.is_some_and(|overwrite| overwrite.ended_wall_ms.is_none());
+        !is_unfinished && self.watch.sites.newest.as_ref().is_some_and(|(_, sites)| sites.is_mark_of_copy)
+    }
+
     /// What is wrong with that volume.
     pub fn why_unprotected(&self) -> Option<String> {
         let there = self.site(Site::Remote);
         let mirrored = self.rules.images.iter().map(|image| image.as_str()).collect::<Vec<_>>().join(", ");
         Some(match self.unprotected_volume()? {
+            VolumeState::Overwritten { image } if self.is_only_copy_marked() => format!(
+                "{image} at {there} may be partly overwritten: it cannot be read, and its copy has the mark of a return or a restore"
+            ),
             VolumeState::Overwritten { image } => {
                 format!("a return or a restore has partly overwritten {image} at {there}")
             }

@@ -94,6 +94,21 @@ fn the_mark_on_the_copy_counts_for_the_image_only_if_the_last_restore_does_not_e
 }
 
 #[test]
+fn without_a_journal_the_mark_on_the_copy_is_a_warning_that_says_how_to_check_the_image() {
+    for is_mark_of_copy in [false, true] {
+        let mut world = World::with_a_point(cloning());
+
+        read_mark(&mut world, 0, is_mark_of_copy);
+        world.run(2);
+
+        let alert = world.durable().alerts.iter().find(|alert| alert.cause.contains("partly overwritten"));
+        let text = alert.expect("Nexus may be serving on a mixture").full_text();
+        assert_eq!(text.contains("Stop Nexus only if"), is_mark_of_copy, "{text}");
+        assert_eq!(text.contains("Nexus must not run on it"), !is_mark_of_copy, "{text}");
+    }
+}
+
+#[test]
 fn the_end_of_the_overwrite_outranks_a_mark_that_was_read_before_it() {
     let mut world = overwriting();
     read_mark(&mut world, 0, false);
@@ -142,7 +157,8 @@ fn lose_the_site(world: &mut World) {
 }
 
 fn read_mark(world: &mut World, began_ms_ago: u64, is_mark_of_copy: bool) {
-    let remote = SiteReading { volume: VolumeState::Overwritten { image: "rbd/data".into() }, ..Default::default() };
+    let volume = VolumeState::Overwritten { image: "rbd/data".into() };
+    let remote = SiteReading { volume, nexus: Writes::Accepted, ..Default::default() };
     let sites = Box::new(SitesReading { remote, is_mark_of_copy, ..Default::default() });
     world.event(Event::SitesRead { pair: PAIR, started_ms: world.now.boot_ms - began_ms_ago, sites, ttl_s: None });
 }
