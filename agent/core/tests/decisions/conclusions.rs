@@ -82,6 +82,26 @@ fn only_a_snapshot_that_was_taken_after_ceph_fell_silent_shows_that_it_works() {
 }
 
 #[test]
+fn a_snapshot_from_the_moment_when_the_site_returns_does_not_show_that_ceph_works() {
+    for (arrives_after_s, is_down) in [(0, true), (40, false)] {
+        let mut world = World::healthy(policy());
+        (world.sees, world.advancing) = (DEAD, false);
+        world.run(90);
+        world.sees = Sees { ceph: SILENT, ..ALIVE };
+        world.run(arrives_after_s);
+
+        world.newest += 1;
+        let facts =
+            MirrorFacts { images: vec![ImageFacts { source_time_ms: Some(world.now.wall_ms), ..world.image() }] };
+        world.event(Event::MirrorRead { pair: PAIR, probe: 3, started_ms: world.now.boot_ms, facts });
+        world.run(60);
+
+        let is_open = |problem| world.durable().alert(problem).is_some();
+        assert_eq!((is_open(Problem::Outage), is_open(Problem::StorageLink)), (is_down, !is_down));
+    }
+}
+
+#[test]
 fn after_a_cut_link_only_storage_that_hangs_shows_that_ceph_is_down() {
     let mut world = with_uploads();
     world.sees.ceph = SILENT;

@@ -168,9 +168,12 @@ fn writes_through_ceph<'p>(pair: &'p Facts<'_>) -> Vec<Sign<'p>> {
     let is_late = |at_ms: &u64| *at_ms > fell_ms.saturating_add(millis(pair.rules.writeback_window));
     let uploads = service_probes(pair, Site::Remote).filter(|(probe, _)| probe.uploads);
     let uploads = uploads.map(|(probe, signal)| (Fact::UploadStored(&probe.name), signal.last_up_ms.filter(is_late)));
+    let is_telling = |at_ms: &u64| {
+        is_late(at_ms) && !is_copy_older(pair, fell_ms) && !may_be_from_return_of_site(pair, *at_ms, fell_ms)
+    };
     let others = [
         (Fact::VolumeSynced, pair.watch.health.synced_ms.filter(|at_ms| *at_ms >= fell_ms)),
-        (Fact::SnapshotArrived, pair.watch.seen.advance_ms.filter(|at| is_late(at) && !is_copy_older(pair, fell_ms))),
+        (Fact::SnapshotArrived, pair.watch.seen.advance_ms.filter(is_telling)),
     ];
     let mut writes = Vec::from_iter(uploads.chain(others).filter_map(|(fact, at_ms)| Some(sign(pair, fact, at_ms?))));
     // The alert outlives a restart, and the readings do not.
@@ -185,6 +188,14 @@ fn is_copy_older(pair: &Facts<'_>, at_ms: u64) -> bool {
     let wall_ms = pair.now.wall_ms.saturating_sub_unsigned(millis(pair.now.since(at_ms)));
     let mut images = pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
     images.all(|image| image.syncing.is_none() && image.source_time_ms.is_some_and(|taken_ms| taken_ms < wall_ms))
+}
+
+/// Whether a snapshot that arrived at `at_ms` may be from a return of the whole site, too brief for the probes of Ceph to show it. If they
+/// still fail, Ceph may have failed again since. A signal keeps only its last change, so any change of the API server's signal counts.
+fn may_be_from_return_of_site(pair: &Facts<'_>, at_ms: u64, fell_ms: u64) -> bool {
+    let api = pair.watch.seen.remote(pair.rules, Domain::ControlPlane);
+    let mut changes_ms = api.map(|(_, signal)| signal.since.boot_ms);
+    changes_ms.any(|changed_ms| changed_ms > fell_ms && at_ms < changed_ms + millis(RECOVERS_WITHIN))
 }
 
 /// Whether the storage was seen to hang after Ceph fell silent.
