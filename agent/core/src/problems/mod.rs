@@ -17,6 +17,7 @@ use std::time::Duration;
 
 pub(crate) use self::copy::missed_rpo;
 use self::presence::{Presence, has_lasted};
+use crate::detect::conclusions::users::serves_again;
 use crate::detect::usable::follow_users;
 use crate::detect::{Effects, Facts};
 use crate::model::{Problem, Role};
@@ -118,8 +119,9 @@ fn delayed(problem: Problem, mut presence: Presence, pair: &mut Effects<'_>) -> 
     if !found.is_urgent && !has_lasted(pair, since) || pair.self_check_fails() {
         return Presence::Undecided;
     }
-    // What an outage has caused needs time to recover after it, too.
-    if matches!(presence, Presence::Explained(_)) {
+    // What an outage has caused needs time to recover after it, too. That time runs while the alert of the outage waits to end.
+    let is_outage_over = || pair.durable.alert(Problem::Outage).is_some() && serves_again(pair);
+    if matches!(presence, Presence::Explained(_)) && !is_outage_over() {
         pair.alert_inputs_mut().timers.remove(&problem);
     }
     presence

@@ -1,5 +1,7 @@
 //! From readings to a verdict (S3–S5).
 
+use std::time::Duration;
+
 use crate::common::*;
 use understudy_core::*;
 
@@ -514,6 +516,29 @@ fn a_stale_copy_of_a_healthy_pair_is_paged_once_each_time() {
     assert_eq!(world.pages().len(), 1, "the copy was young again");
     world.run(600);
     assert_eq!(world.pages(), [PageKind::StaleCopy, PageKind::StaleCopy]);
+}
+
+#[test]
+fn a_stale_copy_is_alerted_in_time_although_the_outage_alert_outlasts_the_outage() {
+    let is_open = |world: &World, problem| world.durable().alert(problem).is_some();
+    let mut rules = policy();
+    rules.pairs[0].hold_down = Duration::from_secs(200);
+    // The copy is reviewed eight times within `page_after`: once to start its timer, and once to find it expired.
+    let within = rules.blind_page.as_secs() * 10 / 8 + 5;
+
+    for outage_s in (1300..1700).step_by(50) {
+        let mut world = World::healthy(rules.clone());
+        // After a second failure, the alert stays until Nexus has worked for the hold-down.
+        for (web, seconds) in [(DOWN, 100), (Reading::Up, 20), (DOWN, outage_s), (Reading::Up, 100)] {
+            world.sees.web = web;
+            world.run(seconds);
+        }
+        assert!(is_open(&world, Problem::Outage));
+
+        world.run(within - 100);
+
+        assert!(is_open(&world, Problem::OldCopy), "after an outage of {outage_s} s");
+    }
 }
 
 /// The timestamps used for a copy that reports these times, read every `every` milliseconds.
