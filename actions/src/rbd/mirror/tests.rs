@@ -54,6 +54,15 @@ async fn snapshots_that_the_mirror_has_released_take_no_room() {
     assert_eq!(source.calls("rbd mirror image snapshot").len(), 1);
 }
 
+#[tokio::test]
+async fn a_snapshot_whose_name_exists_already_is_kept_and_sent() {
+    let (source, copy) = sites(&[json!({ "id": 4, "name": "last", "namespace": { "type": "user" } }), held(6)]);
+
+    send(&source, &copy, Duration::ZERO).await.unwrap();
+
+    assert_eq!(source.calls("rbd"), ["rbd snap ls rbd/data", "rbd mirror image snapshot rbd/data"]);
+}
+
 fn sites(at_source: &[Value]) -> (Site, Site) {
     let (source, copy) = (Site::with(&["rbd/data"]), Site::with(&["rbd/data"]));
     source.write("rbd/data/snaps", &json!(at_source).to_string());

@@ -506,7 +506,9 @@ impl World {
 
     /// A takes a recovery point and then a mirror snapshot. Returns whether A is up.
     pub fn point(&mut self, point: RecoveryPoint, upto: Ms, environment: &Environment, a_wall_ms: i64) -> bool {
-        if !self.a_is_still() && !self.faults.on(Kind::CephCrash) {
+        // A clock that was set back can repeat a name. An image has each name once, so the daemon keeps the old snapshot.
+        let exists = self.points_at_a.iter().any(|(other, _)| *other == point);
+        if !exists && !self.a_is_still() && !self.faults.on(Kind::CephCrash) {
             self.points_at_a.push((point, upto));
         }
         self.snapshot(environment, a_wall_ms).is_some()
