@@ -268,6 +268,7 @@ pub fn every_kind() -> Vec<Record> {
                 remote: understudy_core::VolumeState::Other { image: Some("rbd/new".into()) },
                 examined: None,
                 lacked_login: false,
+                is_mark_of_copy: false,
             },
         },
         Record::ClientsRead {
@@ -402,6 +403,7 @@ pub fn view() -> View {
             reading: None,
             broken: vec![],
             copies_in_doubt: vec![],
+            overwrite_mark: None,
             copy: None,
             bound: LossBound::AtMost(60_000),
             clock_error_ms: Some(20),

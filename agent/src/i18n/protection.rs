@@ -2,7 +2,7 @@
 
 use understudy_core::{
     ANY_LOSS, Concern, Gate, LoggedError, Next, OperatorCommand, PairView, Protection, ProtectionState, Purpose,
-    Reading, Reason, RecoveryEstimate, Role, SignalView, Site, Step, StepStatus, VolumeState,
+    Reading, Reason, RecoveryEstimate, Role, SignalView, Site, Step, StepStatus,
 };
 use understudy_words::text::{date_time, rounded_up};
 
@@ -26,7 +26,7 @@ messages! {
     wrong_volume(active): "There is no standby: the mirrored image does not hold the data of Nexus at {active}.", "没有备用站点：被镜像的卷不包含 {active} 的 Nexus 的数据。";
     copy_gone(here, image, there): "{here} has no copy of {image}: {there} has deleted that image, or does not mirror it.", "{here} 没有 {image} 的副本：{there} 已删除该镜像，或没有对其进行镜像复制。";
     copy_is_new(here, image): "{here} has no complete copy of {image}: it is being copied anew. Its earlier recovery points are held.", "{here} 没有 {image} 的完整副本：正在重新复制。先前的恢复点仍被保留。";
-    copy_is_marked(active): "The image at {active} may be partly overwritten: it cannot be read, and its copy has the mark of a restore or a return.", "{active} 的镜像可能已被部分覆盖：该镜像无法读取，而其副本带有还原或切回的标记。";
+    copy_is_marked(active): "The image at {active} may be partly overwritten: it cannot be read, and the mark of a restore or a return was found on its copy.", "{active} 的镜像可能已被部分覆盖：该镜像无法读取，而在其副本上发现过还原或切回的标记。";
     partly_overwritten(active): "A restore or a return has partly overwritten the image at {active}. Nexus must not start on it.", "还原或切回已部分覆盖 {active} 的镜像。不得在其上启动 Nexus。";
     stray_clone(standby): "No failover can start: an earlier clone is in the way at {standby}. Declare which site is active.", "无法启动故障切换：{standby} 上留有先前的克隆卷。请声明哪个站点是主用站点。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
@@ -133,10 +133,6 @@ fn is_gone(pair: &PairView) -> bool {
     pair.mirror.iter().flat_map(|mirror| &mirror.images).any(|image| image.gone)
 }
 
-fn is_overwritten(pair: &PairView) -> bool {
-    pair.reading.iter().any(|reading| matches!(reading.sites.at(Site::Remote).volume, VolumeState::Overwritten { .. }))
-}
-
 impl Language {
     /// The one word.
     pub(crate) fn state(self, state: ProtectionState) -> &'static str {
@@ -177,10 +173,8 @@ impl Language {
             Concern::StandbyWritable => {
                 self.standby_writable(site_name(pair, active.other(), self), site_name(pair, active, self))
             }
-            Concern::WrongVolume if pair.reading.iter().any(|reading| reading.sites.is_mark_of_copy) => {
-                self.copy_is_marked(remote)
-            }
-            Concern::WrongVolume if is_overwritten(pair) => self.partly_overwritten(remote),
+            Concern::WrongVolume if pair.overwrite_mark == Some(Site::Local) => self.copy_is_marked(remote),
+            Concern::WrongVolume if pair.overwrite_mark.is_some() => self.partly_overwritten(remote),
             Concern::WrongVolume => self.wrong_volume(remote),
             Concern::CopyMissing { image } if is_gone(pair) => self.copy_gone(local, image, remote),
             Concern::CopyMissing { image } => self.copy_is_new(local, image),

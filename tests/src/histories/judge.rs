@@ -516,6 +516,13 @@ impl Judge {
             self.held("intact image is called overwritten", is_false) < NOTICED_WITHIN,
             "false status: the intact image at gz is called partly overwritten"
         );
+        let is_known =
+            at_gz == Some(true) && pair.alerts.iter().any(|alert| alert.cause.contains("partly overwritten"));
+        let asks_to_start = pair.alerts.iter().any(|alert| alert.advice.contains("and start it again"));
+        ensure!(
+            self.held("start on an overwritten image", is_known && asks_to_start) < NOTICED_WITHIN,
+            "harmful advice: Nexus is to be started on a partly overwritten image"
+        );
         Ok(())
     }
 

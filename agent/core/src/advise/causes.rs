@@ -194,7 +194,7 @@ fn kubectl(situation: &Situation<'_>, arguments: impl FnOnce(&str) -> String) ->
 }
 
 /// For a cause that lies in the site. If it lies in the pod after all, the preflight checks find it at the standby too.
-fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
+pub(super) fn or_fail_over(situation: &Situation<'_>, act: Act, text: String) -> Advice {
     let may_lie_in_pod = matches!(situation.health.cause, Some(Cause::Pod(fault)) if !matches!(fault, PodFault::NodeLost { .. } | PodFault::NotEnding));
     let is_copied = may_lie_in_pod && situation.failover.faults.contains(&CheckFault::PodRefused);
     let is_stuck = matches!(situation.question, Some(Question::Stuck(_)));

@@ -14,6 +14,10 @@ use crate::model::{
 /// For a copy that is too old, and whose newest snapshot is a demotion, if the active site cannot be read.
 pub(crate) const IF_DEMOTED: &str = "Promote the image at the active site if `rbd info` there shows that it is not primary: nothing is copied from such an image";
 
+/// For an image of which only the copy has shown the mark of an overwrite.
+pub(crate) const CHECK_MARK: &str = "Run `rbd image-meta list` for that image at the active site. Stop Nexus only if the value of \
+    `understudy.state` begins with `overwriting`: see docs/on-call.md, \"An image that is partly overwritten\"";
+
 /// What the sites hold, compared with what the active site should.
 pub(super) enum Data {
     InPlace,
@@ -67,6 +71,10 @@ fn is_demoted(situation: &Situation<'_>) -> bool {
 
 pub(super) fn overwritten(situation: &Situation<'_>) -> Advice {
     match (situation.data.restore.clone(), situation.users) {
+        _ if situation.data.is_only_copy_marked => {
+            let text = format!("The image may be partly overwritten. {CHECK_MARK}");
+            Advice::by_hand(Act::CheckData, text).see(commands::status(situation)).named("overwritten and unread")
+        }
         (Some(restore), Users::Served(_)) => Advice::run(
             restore,
             "The next command restores the whole image to the point that it names. It undoes what Nexus has taken since",

@@ -20,7 +20,7 @@ mod writers;
 pub(crate) use self::abandoned::{after_restore, how_to_continue, no_return};
 pub(crate) use self::advice::Advice;
 use self::data::Data;
-pub(crate) use self::data::IF_DEMOTED;
+pub(crate) use self::data::{CHECK_MARK, IF_DEMOTED};
 pub(crate) use self::risks::repair_link;
 pub(crate) use self::steps::{after_stuck_promotion, not_retried, stuck};
 use crate::model::{

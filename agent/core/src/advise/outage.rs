@@ -155,6 +155,15 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                 .see(commands::read(situation, "why"))
                 .named("unrouted")
         }
+        // `data.rs` has the remedy for a site that can be read.
+        _ if is_stopped_on_marked_image(situation) => {
+            let text = format!(
+                "The image at {there} may be partly overwritten, and the daemon cannot read it. Run `rbd image-meta list` for that image \
+                 at {there}. If the value of `understudy.state` begins with `overwriting`, do not start Nexus: repair the connection from \
+                 {here} to Ceph and the API server at {there}, and look here again. Otherwise start Nexus"
+            );
+            causes::or_fail_over(situation, Act::CheckNetwork, text).named("overwritten and unread")
+        }
         (Proof::StorageLost { is_ceph_up }, None, _) => {
             let cause = match is_ceph_up {
                 true => format!("The node of Nexus at {there} has lost Ceph"),
@@ -219,6 +228,16 @@ fn at_other_site(situation: &Situation<'_>) -> Advice {
                 .named("unproven")
         }
     }
+}
+
+/// Whether Nexus at the other site may be down because a restore or a return has stopped it, and has not finished its image.
+fn is_stopped_on_marked_image(Situation { remote, health, failover, .. }: &Situation<'_>) -> bool {
+    let may_be_stopped = match (health.cause, &failover.evidence) {
+        (Some(cause), _) => cause == Cause::NoPod,
+        (None, Proof::StorageLost { .. }) => health.reading.is_some_and(|reading| reading.lacks_pod),
+        (None, evidence) => matches!(evidence, Proof::ServiceDown),
+    };
+    matches!(remote.volume, VolumeState::Overwritten { .. }) && !remote.is_up && may_be_stopped
 }
 
 fn correct_password() -> Advice {

@@ -188,6 +188,7 @@ fn data_state<'p>(pair: &'p Facts<'_>, sites: Option<&SitesReading>) -> DataStat
         has_moved_to_other_volume: has_kept_its_data(pair),
         held_point: held_point(pair),
         restore: restore_to_finish(pair),
+        is_only_copy_marked: pair.overwrite_mark() == Some(Site::Local),
         is_node_silent: durable.clients.is_silent(),
         split: pair
             .watch

@@ -150,11 +150,12 @@ impl Facts<'_> {
         facts.images.iter().find(|image| image.primary && *at_ms >= self.watch.role_since_ms).map(|image| &image.image)
     }
 
-    /// Whether only the mark of the copy says that the image at the other site is partly overwritten. That happens after a lost
-    /// journal, and the overwrite may have ended.
-    pub(crate) fn is_only_copy_marked(&self) -> bool {
+    /// The site whose mark says that the image at the other site is partly overwritten. If only the copy at this site says so, as after
+    /// a lost journal, the overwrite may have ended.
+    pub(crate) fn overwrite_mark(&self) -> Option<Site> {
         let is_unfinished = self.durable.overwrite.is_some_and(|overwrite| overwrite.ended_wall_ms.is_none());
-        !is_unfinished && self.watch.sites.newest.as_ref().is_some_and(|(_, sites)| sites.is_mark_of_copy)
+        let is_only_of_copy = !is_unfinished && self.durable.volumes.is_mark_of_copy;
+        self.is_copy_marked().then_some(if is_only_of_copy { Site::Local } else { Site::Remote })
     }
 
     /// What is wrong with that volume.
@@ -162,8 +163,8 @@ impl Facts<'_> {
         let there = self.site(Site::Remote);
         let mirrored = self.rules.images.iter().map(|image| image.as_str()).collect::<Vec<_>>().join(", ");
         Some(match self.unprotected_volume()? {
-            VolumeState::Overwritten { image } if self.is_only_copy_marked() => format!(
-                "{image} at {there} may be partly overwritten: it cannot be read, and its copy has the mark of a return or a restore"
+            VolumeState::Overwritten { image } if self.overwrite_mark() == Some(Site::Local) => format!(
+                "{image} at {there} may be partly overwritten: it cannot be read, and the mark of a return or a restore was found on its copy"
             ),
             VolumeState::Overwritten { image } => {
                 format!("a return or a restore has partly overwritten {image} at {there}")

@@ -170,7 +170,7 @@ pub enum Act {
     RollBackImage,
     /// Bring the deleted volume back from the trash or from a backup.
     RecoverVolume,
-    /// Check whether Nexus at the other site has its artifacts, or was installed anew.
+    /// Check the data at the other site: whether Nexus has its artifacts, or whether its image is partly overwritten.
     CheckData,
     /// Run `understudy reprotect` at the other site.
     ReprotectOtherSite,

@@ -264,6 +264,9 @@ pub struct Volumes {
     /// Whether Nexus at the other site refused the daemon's login on the mirrored volume, or was never seen on that volume.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacked_login: bool,
+    /// Whether the mark that makes `remote` overwritten was found only on the copy, and never on the image itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_mark_of_copy: bool,
 }
 
 /// Whether a volume has the users' data.
@@ -289,6 +292,11 @@ impl Volumes {
             self.remote == VolumeState::Other { image: None } && reading.remote.nexus != Writes::Accepted;
         let remote = if is_still_without { self.remote.clone() } else { newer(&self.remote, &reading.remote.volume) };
         let examined = self.examined.filter(|_| remote == self.remote);
-        Self { local: newer(&self.local, &reading.local.volume), remote, examined, lacked_login: self.lacked_login }
+        let is_marked = |volume: &VolumeState| matches!(volume, VolumeState::Overwritten { .. });
+        let is_image_marked = is_marked(&self.remote) && !self.is_mark_of_copy
+            || is_marked(&reading.remote.volume) && !reading.is_mark_of_copy;
+        let is_mark_of_copy = is_marked(&remote) && !is_image_marked;
+        let local = newer(&self.local, &reading.local.volume);
+        Self { local, remote, examined, lacked_login: self.lacked_login, is_mark_of_copy }
     }
 }

@@ -278,6 +278,8 @@ pub(crate) struct DataState<'a> {
     pub restore: Option<Offer>,
     /// Whether a node at the other site has lost Ceph, and has not released the volume.
     pub is_node_silent: bool,
+    /// Only the copy has shown the mark of an overwrite, so the image itself may be intact.
+    pub is_only_copy_marked: bool,
     /// Why the service cannot return from its clone.
     pub why_no_return: Option<String>,
     /// Where the last run has found a Nexus that is older than the data.

@@ -1,6 +1,7 @@
 //! The rules about which site takes writes, which volume it uses, and where the route points (X7, X9).
 
 use super::presence::{Description, Presence};
+use crate::advise::CHECK_MARK;
 use crate::decide::no_copy::why_no_return;
 use crate::decide::situation::{checked_advice, read_situation};
 use crate::decide::standing_fence::writer_at_old_site;
@@ -96,16 +97,9 @@ pub(super) fn wrong_volume(pair: &Facts<'_>) -> Presence {
     let Some(why) = pair.why_unprotected().filter(|_| stands_by) else {
         return Presence::absent_if(pair.durable.volumes.remote != VolumeState::Unknown || !stands_by);
     };
-    // After a restart, only the next reading shows how certain a mark is.
-    if pair.watch.sites.newest.is_none() && matches!(pair.durable.volumes.remote, VolumeState::Overwritten { .. }) {
-        return Presence::Undecided;
-    }
     let cause = format!("The standby gets none of the new uploads: {why}");
     let advice = match pair.durable.volumes.remote {
-        VolumeState::Overwritten { .. } if pair.is_only_copy_marked() => {
-            "Run `rbd image-meta list` for that image at the active site. Stop Nexus only if the value of `understudy.state` begins with \
-             `overwriting`: see docs/on-call.md, \"An image that is partly overwritten\""
-        }
+        VolumeState::Overwritten { .. } if pair.overwrite_mark() == Some(Site::Local) => CHECK_MARK,
         VolumeState::Overwritten { .. } => {
             "Nexus must not run on it: see docs/on-call.md, \"An image that is partly overwritten\""
         }

@@ -145,6 +145,9 @@ pub struct PairView {
     /// The newest reading of PVCs, images, Nexus and the route; none = there is none yet, or the pair has no images.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reading: Option<ReadingView>,
+    /// Where the mark of a restore or a return was found: `a` = on the image at the other site, `b` = only on its copy at this site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overwrite_mark: Option<Site>,
     /// What a promote would leave.
     pub points: Vec<ImagePoint>,
     /// The mirrored images as last seen.
@@ -327,6 +330,7 @@ impl PairView {
                 .newest
                 .clone()
                 .map(|(at_ms, sites)| ReadingView { age_ms: millis(now.since(at_ms)), sites }),
+            overwrite_mark: pair.overwrite_mark(),
             points: pair.points(),
             mirror: watch.seen.mirror.as_ref().map(|(_, facts)| facts.clone()),
             copies_in_doubt: copies_in_doubt(pair),

@@ -105,6 +105,28 @@ fn without_a_journal_the_mark_on_the_copy_is_a_warning_that_says_how_to_check_th
         let text = alert.expect("Nexus may be serving on a mixture").full_text();
         assert_eq!(text.contains("Stop Nexus only if"), is_mark_of_copy, "{text}");
         assert_eq!(text.contains("Nexus must not run on it"), !is_mark_of_copy, "{text}");
+        let action = world.view().protection.action;
+        assert_eq!(action.act() == Some(&Act::CheckData), is_mark_of_copy, "{action:?}");
+    }
+}
+
+#[test]
+fn only_a_reading_of_the_image_itself_changes_how_certain_a_mark_is() {
+    for (is_mark_of_copy, found_at) in [(true, Site::Local), (false, Site::Remote)] {
+        let mut world = World::with_a_point(cloning());
+        read_mark(&mut world, 0, is_mark_of_copy);
+
+        read_mark(&mut world, 0, true);
+        let (started_ms, sites) = (world.now.boot_ms, Box::default());
+        world.event(Event::SitesRead { pair: PAIR, started_ms, sites, ttl_s: None });
+        world.restart();
+        world.run(2);
+
+        let alert = world.durable().alert(Problem::WrongVolume).expect("the mark is remembered");
+        assert_eq!(alert.cause.contains("may be partly overwritten"), is_mark_of_copy, "{}", alert.cause);
+        assert_eq!(world.view().overwrite_mark, Some(found_at));
+        read_mark(&mut world, 0, false);
+        assert_eq!(world.view().overwrite_mark, Some(Site::Remote));
     }
 }
 
