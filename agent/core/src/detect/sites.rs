@@ -155,7 +155,8 @@ impl Facts<'_> {
     pub(crate) fn overwrite_mark(&self) -> Option<Site> {
         let is_unfinished = self.durable.overwrite.is_some_and(|overwrite| overwrite.ended_wall_ms.is_none());
         let is_only_of_copy = !is_unfinished && self.durable.volumes.is_mark_of_copy;
-        self.is_copy_marked().then_some(if is_only_of_copy { Site::Local } else { Site::Remote })
+        let is_marked = matches!(self.durable.volumes.remote, VolumeState::Overwritten { .. });
+        is_marked.then_some(if is_only_of_copy { Site::Local } else { Site::Remote })
     }
 
     /// What is wrong with that volume.
