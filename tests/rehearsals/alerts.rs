@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 use understudy_fakes::port::{Port, loopback, unused};
 use understudy_fakes::web;
+use understudy_tests::directory;
 
 /// The limit for every wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -123,7 +124,7 @@ impl Stack {
     async fn prepare(gz: SocketAddr, sh: SocketAddr) -> Self {
         understudy_clients::tls::install_provider();
         let got = Arc::<Mutex<BTreeMap<String, Vec<String>>>>::default();
-        let (receiver, directory) = (receiver(got.clone()).await, tempfile::tempdir().unwrap());
+        let (receiver, directory) = (receiver(got.clone()).await, directory::temporary().unwrap());
         let [alertmanager, prometheus, metrics] = [(); 3].map(|()| unused().unwrap());
         let write =
             |name: &str, settings: Value| std::fs::write(directory.path().join(name), settings.to_string()).unwrap();

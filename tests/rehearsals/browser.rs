@@ -16,11 +16,13 @@ mod web_driver;
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::{Context as _, ensure};
 use serde_json::json;
 use tempfile::TempDir;
-use understudy_core::{Record, RequestKind};
+use understudy_core::{Ending, Record, Request};
 use understudy_fakes::lb::Fault;
 use understudy_fakes::side::Side;
+use understudy_tests::directory;
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use understudy_tests::rehearse::testbed::{APPROVER, TestbedOptions, VIEWER};
@@ -40,22 +42,23 @@ const RUN: Duration = Duration::from_secs(90);
 async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
     let mut outage = Outage::begin().await;
     let phone = outage.visitor(PHONE, "en-GB", APPROVER).await;
-    phone.reads("No problems", NOW).await.unwrap();
+    phone.reads("No problems", SOON).await.unwrap();
     mark(&phone).await;
 
     outage.rehearsal.kill_a().await;
     phone.reads("Start the failover to west?", SOON).await.unwrap();
     is_the_same_page(&phone).await;
-    phone.click("a.main").await.unwrap();
-    phone.reads("This may be only a cut link", NOW).await.unwrap();
-
-    phone.fill("[name=reason]", "the power is off").await.unwrap();
-    phone.click("[value=approve]").await.unwrap();
-    phone.reads("Under way", NOW).await.unwrap();
-    mark(&phone).await;
-    phone.reads("Last run", RUN).await.unwrap();
+    let approve = async |_: &Request| {
+        outage.open_question(&phone).await?;
+        phone.fill("[name=reason]", "the power is off").await?;
+        phone.click("[value=approve]").await?;
+        phone.reads("Under way", NOW).await?;
+        mark(&phone).await;
+        phone.reads("Completed, but the fencing of east was not confirmed", RUN).await
+    };
+    outage.rehearsal.with_open_request(approve).await.unwrap();
     is_the_same_page(&phone).await;
-    phone.reads("Completed, but the fencing of east was not confirmed", NOW).await.unwrap();
+    phone.reads("Last run", NOW).await.unwrap();
     becomes(&phone, "Unprotected").await;
 
     phone.click("#run a").await.unwrap();
@@ -76,16 +79,24 @@ async fn the_link_in_a_notice_is_answered_in_chinese_by_keyboard_alone() {
 }
 
 async fn answered_by_link(person: Person) {
-    let Outage { mut rehearsal, _place } = Outage::begin().await;
+    let mut outage = Outage::begin().await;
+    let rehearsal = &mut outage.rehearsal;
     rehearsal.kill_a().await;
-    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await.unwrap();
-    let notice = rehearsal.notice_of(&request).await.unwrap();
 
-    let link = notice["data"]["link"].as_str().expect("it has a link");
-    Person::Viewer.opens(link, VIEWER).await.unwrap();
-    person.opens(link, APPROVER).await.unwrap();
+    let mut has_viewer_read = false;
+    let answer = async |request: &Request| {
+        let notice = rehearsal.notice_of(request).await?;
+        let link = notice["data"]["link"].as_str().context("the notice has no link")?;
+        if !has_viewer_read {
+            Person::Viewer.opens(link, VIEWER).await?;
+            has_viewer_read = true;
+        }
+        person.opens(link, APPROVER).await
+    };
+    rehearsal.with_open_request(answer).await.unwrap();
 
-    assert!(rehearsal.run_ends(NOW).await.unwrap());
+    let has_succeeded = |record: &Record| matches!(record, Record::RunEnded { ending: Ending::Succeeded, .. });
+    rehearsal.until("the run succeeds", NOW, has_succeeded).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,17 +106,22 @@ async fn a_viewer_reads_the_question_and_can_not_answer_it() {
     outage.rehearsal.kill_a().await;
     let viewer = outage.visitor(PHONE, "en-GB", VIEWER).await;
     viewer.reads("Start the failover to west?", SOON).await.unwrap();
-    viewer.click("a.main").await.unwrap();
-    viewer.reads("You may read, but not answer.", NOW).await.unwrap();
-    let question = viewer.run(QUESTION).await.unwrap();
-    assert_eq!(viewer.run("return document.querySelectorAll('main form, main button').length").await.unwrap(), 0);
 
-    viewer.run(FORGED).await.unwrap();
+    let forge = async |_: &Request| {
+        outage.open_question(&viewer).await?;
+        viewer.reads("You may read, but not answer.", NOW).await?;
+        let question = viewer.run(QUESTION).await?;
+        assert_eq!(viewer.run("return document.querySelectorAll('main form, main button').length").await?, 0);
 
-    viewer.reads("Your role does not allow this", NOW).await.unwrap();
-    viewer.click("main a").await.unwrap();
-    viewer.reads("This may be only a cut link", NOW).await.unwrap();
-    assert_eq!(viewer.run(QUESTION).await.unwrap(), question, "the question is still open");
+        viewer.run(FORGED).await?;
+
+        viewer.reads("Your role does not allow this", NOW).await?;
+        viewer.click("main a").await?;
+        viewer.reads("This may be only a cut link", NOW).await?;
+        ensure!(viewer.run(QUESTION).await? == question, "the question is not open any more");
+        Ok(())
+    };
+    outage.rehearsal.with_open_request(forge).await.unwrap();
 }
 
 const QUESTION: &str = "return document.querySelector('[id^=question-]').id";
@@ -143,13 +159,18 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     outage.rehearsal.kill_a().await;
     browser.reads("Start the failover to west?", SOON).await.unwrap();
     becomes(browser, "Down").await;
-    faults.extend(check(browser, "asked", &home).await);
-    faults.extend(check(browser, "question", &pair).await);
-    browser.until("return !!document.querySelector('#outage svg')", NOW).await.unwrap();
-    assert_eq!(browser.run(APPROVE_IS_VISIBLE).await.unwrap(), true, "on a phone, without scrolling");
-    approve(browser, &pair).await;
+    let approve = async |_: &Request| {
+        faults.extend(check(browser, "asked", &home).await);
+        faults.extend(check(browser, "question", &pair).await);
+        browser.reads("This may be only a cut link", NOW).await?;
+        browser.until("return !!document.querySelector('#outage svg')", NOW).await?;
+        ensure!(browser.run(APPROVE_IS_VISIBLE).await? == true, "on a phone, the button is hidden until one scrolls");
+        browser.fill("[name=reason]", "PDU 7").await?;
+        browser.click("[value=approve]").await?;
+        browser.reads("Retry the step", RUN).await
+    };
+    outage.rehearsal.with_open_request(approve).await.unwrap();
 
-    browser.reads("Retry the step", RUN).await.unwrap();
     faults.extend(check(browser, "run", &pair).await);
     outage.rehearsal.testbed.world.balancer.set_fault(Fault::None);
     act(browser, &pair, "retry", "zh", "重新执行步骤").await;
@@ -255,22 +276,6 @@ async fn pin_the_newest_point(browser: &Browser, reason: &str) -> String {
     point.as_str().unwrap().to_owned()
 }
 
-/// On a busy machine the daemon's self-check may fail, which withdraws the request. Then the next one is answered.
-async fn approve(browser: &Browser, pair: &str) {
-    for _ in 0..3 {
-        browser.go(pair).await.unwrap();
-        browser.reads("This may be only a cut link", SOON).await.unwrap();
-        browser.run("window.mark = true").await.unwrap();
-        browser.fill("[name=reason]", "PDU 7").await.unwrap();
-        browser.click("[value=approve]").await.unwrap();
-        browser.until("return !window.mark && document.readyState === 'complete'", NOW).await.unwrap();
-        if browser.run("return !document.getElementById('note')").await.unwrap() == true {
-            return;
-        }
-    }
-    panic!("no approval was accepted:\n{}", browser.text().await.unwrap());
-}
-
 /// Waits until the open page of a pair has this headline.
 async fn becomes(browser: &Browser, state: &str) {
     browser.until(&format!("return document.getElementById('state').textContent === '{state}'"), RUN).await.unwrap();
@@ -309,7 +314,7 @@ impl Outage {
     }
 
     async fn with(options: TestbedOptions) -> Self {
-        let place = tempfile::tempdir().expect("there is a place");
+        let place = directory::temporary().expect("there is a place");
         let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
         let mut options = TestbedOptions { page: true, approval_ttl: "4m", rpo_max: "30m", ..options };
         // Long enough to be looked at.
@@ -329,10 +334,27 @@ impl Outage {
         browser
     }
 
+    /// Goes from the overview to the open approval request.
+    async fn open_question(&self, browser: &Browser) -> anyhow::Result<()> {
+        browser.go(&self.address()).await?;
+        browser.reads("Start the failover to west?", NOW).await?;
+        browser.click("a.main").await?;
+        browser.reads("This may be only a cut link", NOW).await
+    }
+
     async fn log_in(&self, browser: &Browser, token: &str) {
         browser.go(&self.address()).await.expect("the page opens");
         // The field has the focus.
         browser.press(&format!("{token}{ENTER}")).await.expect("a token can be typed");
+    }
+}
+
+/// The page does not say why a request was withdrawn, and the log is deleted with the directory.
+impl Drop for Outage {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("the end of the daemon's log:\n{}", self.rehearsal.log_tail());
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use understudy_core::{Record, RequestKind, Role, Verdict};
 use understudy_fakes::effects::{Effect, Kind};
+use understudy_tests::directory;
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
 use understudy_tests::rehearse::testbed::TestbedOptions;
@@ -50,7 +51,7 @@ async fn a_dead_disk_during_an_open_request_lets_nothing_happen() {
 /// A goes down, approval is requested, the disk fails, and the operator approves. After the repair a new daemon
 /// completes the failover.
 async fn during_an_open_request(fault: Fault) {
-    let place = tempfile::tempdir().unwrap();
+    let place = directory::temporary().unwrap();
     let disk = Disk::mount(place.path());
     let mut rehearsal = begin(place.path()).await;
     let request = asked(&mut rehearsal).await;
@@ -88,7 +89,7 @@ async fn during_an_open_request(fault: Fault) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_disk_that_is_short_of_space_is_an_alert_and_an_outage_is_reported_when_it_has_failed() {
-    let place = tempfile::tempdir().unwrap();
+    let place = directory::temporary().unwrap();
     let disk = Disk::mount(place.path());
     let mut rehearsal = begin(place.path()).await;
     notified(&rehearsal, "MiB of free space").await;
@@ -110,7 +111,7 @@ async fn a_disk_that_is_short_of_space_is_an_alert_and_an_outage_is_reported_whe
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn recordings_that_filled_the_disk_make_room_for_the_next_start() {
-    let place = tempfile::tempdir().unwrap();
+    let place = directory::temporary().unwrap();
     let disk = Disk::mount(place.path());
     let mut rehearsal = begin(place.path()).await;
     asked(&mut rehearsal).await;
@@ -129,7 +130,7 @@ async fn recordings_that_filled_the_disk_make_room_for_the_next_start() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_journal_that_is_damaged_anywhere_starts_nothing_and_touches_nothing() {
-    let place = tempfile::tempdir().unwrap();
+    let place = directory::temporary().unwrap();
     let mut rehearsal = begin(place.path()).await;
     asked(&mut rehearsal).await;
     rehearsal.kill_daemon().await.unwrap();

@@ -4,10 +4,13 @@
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::ensure;
 use reqwest::header::{ACCEPT_LANGUAGE, CONTENT_TYPE, COOKIE, SET_COOKIE};
 use reqwest::redirect::Policy;
 use reqwest::{Client, StatusCode};
-use understudy_core::{Record, RequestKind};
+use understudy_core::{Ending, Record, Request};
+use understudy_tests::directory;
+use understudy_tests::follow::Follower;
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
 use understudy_tests::rehearse::testbed::TestbedOptions;
@@ -17,7 +20,7 @@ const RUN: Duration = Duration::from_secs(45);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_is_read_answered_and_followed_on_the_page() {
-    let place = tempfile::tempdir().expect("there is a place");
+    let place = directory::temporary().expect("there is a place");
     let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
     let begun =
         Rehearsal::begin_with_program(program, place.path(), &TestbedOptions::default(), Console::new(true)).await;
@@ -28,15 +31,22 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
     assert!(browser.get("/").await.contains("No problems"));
 
     rehearsal.kill_a().await;
-    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await.expect("an operator is asked");
-    let path = format!("/pairs/{}", request.pair);
-    assert!(browser.get("/").await.contains(&format!("href=\"{path}\"")));
-    let asked = browser.get(&path).await;
-    assert!(asked.contains("Start the failover to") && asked.contains("Down for"), "{asked}");
+    let path = format!("/pairs/{}", rehearsal.testbed.world.plan.name);
+    let has_succeeded = |record: &Record| matches!(record, Record::RunEnded { ending: Ending::Succeeded, .. });
+    let approve = async |request: &Request| {
+        ensure!(browser.get("/").await.contains(&format!("href=\"{path}\"")), "the overview has no link to the pair");
+        let asked = browser.get(&path).await;
+        ensure!(asked.contains("Start the failover to") && asked.contains("Down for"), "{asked}");
 
-    let answer = format!("request={}&answer=approve&unfenced=yes&reason=the+power+is+off", request.id);
-    assert_eq!(browser.post(&format!("{path}/answer"), &answer).await, StatusCode::SEE_OTHER);
-    assert!(rehearsal.run_ends(RUN).await.expect("the run ends"));
+        let answer = format!("request={}&answer=approve&unfenced=yes&reason=the+power+is+off", request.id);
+        let status = browser.post(&format!("{path}/answer"), &answer).await;
+        ensure!(status == StatusCode::SEE_OTHER, "the answer got the status {status}");
+        let mut journal = Follower::new(rehearsal.testbed.state(), Console::new(true));
+        journal.until("the run succeeds", RUN, || None, |entry| has_succeeded(&entry.record)).await?;
+        Ok(answer)
+    };
+    let answer = rehearsal.with_open_request(approve).await.expect("the approved failover succeeds");
+    rehearsal.journal.refresh().expect("the journal can be read");
 
     assert!(browser.get(&format!("{path}/history")).await.contains("succeeded"));
     let report = browser.get(&format!("/runs/{}", rehearsal.run_id().expect("there was a run"))).await;

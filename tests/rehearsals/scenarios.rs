@@ -5,9 +5,11 @@
 
 use std::process::Command;
 
+use understudy_tests::directory;
+
 /// Runs `rehearse` with these arguments, asserts that it passes, and returns its output.
 fn passes(arguments: &[&str]) -> String {
-    let directory = tempfile::tempdir().expect("there is a place");
+    let directory = directory::temporary().expect("there is a place");
     let output = Command::new(env!("CARGO_BIN_EXE_rehearse"))
         .env("REHEARSE_ONE_IN", "10")
         .args(arguments)
@@ -43,7 +45,7 @@ fn a_third_site_witness_needs_no_operator_and_verbose_shows_the_journal() {
 
 #[test]
 fn a_scenario_that_does_not_go_as_stated_fails_loudly() {
-    let directory = tempfile::tempdir().expect("there is a place");
+    let directory = directory::temporary().expect("there is a place");
     // Files left by another rehearsal make this one fail at once.
     let left = directory.path().join("site-down");
     std::fs::create_dir(&left).expect("it can be made");

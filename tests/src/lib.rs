@@ -3,6 +3,7 @@
 //! Start at [`rehearse`].
 
 mod block_copy;
+pub mod directory;
 pub mod follow;
 pub mod fuzzing;
 #[cfg(feature = "simulated-time")]

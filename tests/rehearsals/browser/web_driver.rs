@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use understudy_clients::tls::install_provider;
+use understudy_tests::directory;
 
 /// Between two looks at the page.
 const LOOK: Duration = Duration::from_millis(100);
@@ -91,7 +92,7 @@ impl Browser {
             .context("no ChromeDriver: tests/lab/parts.sh get browser")?;
         let mut said = BufReader::new(process.stdout.take().context("it has no output")?).lines();
         let driver = tokio::time::timeout(START, port_of(&mut said)).await.context("ChromeDriver does not start")??;
-        let profile = tempfile::tempdir()?;
+        let profile = directory::temporary()?;
         let mut arguments: Vec<String> = FLAGS.map(str::to_owned).to_vec();
         arguments.push(format!("--user-data-dir={}", profile.path().display()));
         arguments.push(format!("--accept-lang={language}"));

@@ -248,8 +248,6 @@ fn play_here(history: &History, directory: Option<&Path>) -> anyhow::Result<Play
     if let Some(directory) = directory {
         return Ok(play::play(history, directory));
     }
-    // The daemon flushes each record, which costs nothing in memory.
-    let memory = Path::new("/dev/shm");
-    let directory = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }?;
+    let directory = crate::directory::temporary()?;
     Ok(play::play(history, directory.path()))
 }
