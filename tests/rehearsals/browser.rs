@@ -19,12 +19,13 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use serde_json::json;
 use tempfile::TempDir;
-use understudy_core::{Ending, Record, Request};
+use understudy_core::{Record, Request};
 use understudy_fakes::lb::Fault;
 use understudy_fakes::side::Side;
 use understudy_tests::directory;
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
+use understudy_tests::rehearse::request::{until_a_run_succeeds, with_open_request};
 use understudy_tests::rehearse::testbed::{APPROVER, TestbedOptions, VIEWER};
 
 use self::checks::{check, show_both};
@@ -48,7 +49,7 @@ async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
     outage.rehearsal.kill_a().await;
     phone.reads("Start the failover to west?", SOON).await.unwrap();
     is_the_same_page(&phone).await;
-    let approve = async |_: &Request| {
+    let approve = async |_: Request| {
         outage.open_question(&phone).await?;
         phone.fill("[name=reason]", "the power is off").await?;
         phone.click("[value=approve]").await?;
@@ -56,7 +57,7 @@ async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
         mark(&phone).await;
         phone.reads("Completed, but the fencing of east was not confirmed", RUN).await
     };
-    outage.rehearsal.with_open_request(approve).await.unwrap();
+    with_open_request(&outage.rehearsal.testbed.state(), approve).await.unwrap();
     is_the_same_page(&phone).await;
     phone.reads("Last run", NOW).await.unwrap();
     becomes(&phone, "Unprotected").await;
@@ -84,8 +85,8 @@ async fn answered_by_link(person: Person) {
     rehearsal.kill_a().await;
 
     let mut has_viewer_read = false;
-    let answer = async |request: &Request| {
-        let notice = rehearsal.notice_of(request).await?;
+    let answer = async |request: Request| {
+        let notice = rehearsal.notice_of(&request).await?;
         let link = notice["data"]["link"].as_str().context("the notice has no link")?;
         if !has_viewer_read {
             Person::Viewer.opens(link, VIEWER).await?;
@@ -93,10 +94,9 @@ async fn answered_by_link(person: Person) {
         }
         person.opens(link, APPROVER).await
     };
-    rehearsal.with_open_request(answer).await.unwrap();
+    with_open_request(&rehearsal.testbed.state(), answer).await.unwrap();
 
-    let has_succeeded = |record: &Record| matches!(record, Record::RunEnded { ending: Ending::Succeeded, .. });
-    rehearsal.until("the run succeeds", NOW, has_succeeded).await.unwrap();
+    until_a_run_succeeds(&rehearsal.testbed.state()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -107,7 +107,7 @@ async fn a_viewer_reads_the_question_and_can_not_answer_it() {
     let viewer = outage.visitor(PHONE, "en-GB", VIEWER).await;
     viewer.reads("Start the failover to west?", SOON).await.unwrap();
 
-    let forge = async |_: &Request| {
+    let forge = async |_: Request| {
         outage.open_question(&viewer).await?;
         viewer.reads("You may read, but not answer.", NOW).await?;
         let question = viewer.run(QUESTION).await?;
@@ -121,7 +121,7 @@ async fn a_viewer_reads_the_question_and_can_not_answer_it() {
         ensure!(viewer.run(QUESTION).await? == question, "the question is not open any more");
         Ok(())
     };
-    outage.rehearsal.with_open_request(forge).await.unwrap();
+    with_open_request(&outage.rehearsal.testbed.state(), forge).await.unwrap();
 }
 
 const QUESTION: &str = "return document.querySelector('[id^=question-]').id";
@@ -159,7 +159,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     outage.rehearsal.kill_a().await;
     browser.reads("Start the failover to west?", SOON).await.unwrap();
     becomes(browser, "Down").await;
-    let approve = async |_: &Request| {
+    let approve = async |_: Request| {
         faults.extend(check(browser, "asked", &home).await);
         faults.extend(check(browser, "question", &pair).await);
         browser.reads("This may be only a cut link", NOW).await?;
@@ -169,7 +169,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
         browser.click("[value=approve]").await?;
         browser.reads("Retry the step", RUN).await
     };
-    outage.rehearsal.with_open_request(approve).await.unwrap();
+    with_open_request(&outage.rehearsal.testbed.state(), approve).await.unwrap();
 
     faults.extend(check(browser, "run", &pair).await);
     outage.rehearsal.testbed.world.balancer.set_fault(Fault::None);
@@ -336,7 +336,10 @@ impl Outage {
 
     /// Goes from the overview to the open approval request.
     async fn open_question(&self, browser: &Browser) -> anyhow::Result<()> {
-        browser.go(&self.address()).await?;
+        // The overview is loaded only after an interrupted try. Otherwise it has updated itself.
+        if browser.run("return location.pathname").await? != "/" {
+            browser.go(&self.address()).await?;
+        }
         browser.reads("Start the failover to west?", NOW).await?;
         browser.click("a.main").await?;
         browser.reads("This may be only a cut link", NOW).await

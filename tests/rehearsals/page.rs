@@ -2,21 +2,20 @@
 //! and reads the report.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use reqwest::header::{ACCEPT_LANGUAGE, CONTENT_TYPE, COOKIE, SET_COOKIE};
 use reqwest::redirect::Policy;
 use reqwest::{Client, StatusCode};
-use understudy_core::{Ending, Record, Request};
+use understudy_core::{Record, Request};
 use understudy_tests::directory;
-use understudy_tests::follow::Follower;
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
+use understudy_tests::rehearse::request::{until_a_run_succeeds, with_open_request};
 use understudy_tests::rehearse::testbed::TestbedOptions;
 
 const SOON: Duration = Duration::from_secs(25);
-const RUN: Duration = Duration::from_secs(45);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_is_read_answered_and_followed_on_the_page() {
@@ -28,12 +27,12 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
     let mut browser = Browser::at(&rehearsal.testbed.state().join("understudy.sock"));
     let is_compared = |record: &Record| matches!(record, Record::Compared { .. });
     rehearsal.until("the copy is compared", SOON, is_compared).await.expect("it is");
-    assert!(browser.get("/").await.contains("No problems"));
+    browser.until_shown("/", "No problems").await;
 
     rehearsal.kill_a().await;
     let path = format!("/pairs/{}", rehearsal.testbed.world.plan.name);
-    let has_succeeded = |record: &Record| matches!(record, Record::RunEnded { ending: Ending::Succeeded, .. });
-    let approve = async |request: &Request| {
+    let state = rehearsal.testbed.state();
+    let approve = async |request: Request| {
         ensure!(browser.get("/").await.contains(&format!("href=\"{path}\"")), "the overview has no link to the pair");
         let asked = browser.get(&path).await;
         ensure!(asked.contains("Start the failover to") && asked.contains("Down for"), "{asked}");
@@ -41,14 +40,14 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
         let answer = format!("request={}&answer=approve&unfenced=yes&reason=the+power+is+off", request.id);
         let status = browser.post(&format!("{path}/answer"), &answer).await;
         ensure!(status == StatusCode::SEE_OTHER, "the answer got the status {status}");
-        let mut journal = Follower::new(rehearsal.testbed.state(), Console::new(true));
-        journal.until("the run succeeds", RUN, || None, |entry| has_succeeded(&entry.record)).await?;
+        until_a_run_succeeds(&state).await?;
         Ok(answer)
     };
-    let answer = rehearsal.with_open_request(approve).await.expect("the approved failover succeeds");
+    let answer = with_open_request(&state, approve).await;
+    let answer = answer.unwrap_or_else(|error| panic!("{error:#}\n{}", rehearsal.log_tail()));
     rehearsal.journal.refresh().expect("the journal can be read");
 
-    assert!(browser.get(&format!("{path}/history")).await.contains("succeeded"));
+    browser.until_shown(&format!("{path}/history"), "succeeded").await;
     let report = browser.get(&format!("/runs/{}", rehearsal.run_id().expect("there was a run"))).await;
     assert!(report.contains("accepting an unconfirmed fence: the power is off"), "{report}");
     assert_eq!(browser.post(&format!("{path}/answer"), &answer).await, StatusCode::CONFLICT, "it was answered");
@@ -80,6 +79,19 @@ impl Browser {
             self.field = rest.split('"').next().unwrap_or_default().to_owned();
         }
         page
+    }
+
+    /// Loads the page until it contains `text`.
+    async fn until_shown(&mut self, path: &str, text: &str) {
+        let (deadline, mut ticks) = (Instant::now() + SOON, tokio::time::interval(Duration::from_millis(100)));
+        loop {
+            ticks.tick().await;
+            let page = self.get(path).await;
+            if page.contains(text) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "{path} does not show {text:?}:\n{page}");
+        }
     }
 
     async fn post(&self, path: &str, body: &str) -> StatusCode {

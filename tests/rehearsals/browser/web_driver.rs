@@ -80,6 +80,11 @@ impl Browser {
     /// # Errors
     /// If there is none, or it does not start.
     pub async fn open(screen: Screen, language: &str) -> anyhow::Result<Self> {
+        // The task finishes even if the caller gives up. A browser whose start is interrupted would keep running.
+        tokio::spawn(Self::start(screen, language.to_owned())).await?
+    }
+
+    async fn start(screen: Screen, language: String) -> anyhow::Result<Self> {
         install_provider();
         let program = std::env::var("CHROMEDRIVER").ok().filter(|path| !path.is_empty());
         let mut process = Command::new(program.as_deref().unwrap_or("chromedriver"))

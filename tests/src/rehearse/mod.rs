@@ -8,7 +8,7 @@ pub mod driver;
 pub mod end;
 pub mod moment;
 pub mod practice;
-mod request;
+pub mod request;
 pub mod scenario;
 pub mod short;
 pub mod table;

@@ -1,8 +1,10 @@
 //! Acts on an approval request as an operator does: if the daemon withdraws it, the next one is used.
 //!
-//! A probe that starts 300 ms late does not count, whatever the settings are. So a short pause of the machine withdraws the open
-//! request, or cancels the run that was just approved. A test in real time cannot rule that out.
+//! A probe that starts more than 300 ms late does not count, however long its period is. So a short pause of the machine can withdraw
+//! the open request, or cancel the run that was just approved. A test in real time cannot rule that out.
 
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
@@ -11,51 +13,68 @@ use understudy_core::{Ending, Reading, Reason, Record, Request};
 
 use crate::follow::{Follower, ticks};
 use crate::rehearse::console::Console;
-use crate::rehearse::driver::Rehearsal;
 
-/// The limit for the wait for each request.
+/// The limit for each wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// A machine that pauses during so many requests in a row cannot run the test.
 const MAX_REQUESTS: usize = 6;
 
-impl Rehearsal {
-    /// Waits for an approval request, and calls `act` with it. If a pause of the machine ends the request or its run before `act`
-    /// returns, `act` starts again with the next request.
-    ///
-    /// # Errors
-    /// If `act` fails, or if the request or its run ends although the journal shows no pause.
-    pub async fn with_open_request<T>(&self, mut act: impl AsyncFnMut(&Request) -> Result<T>) -> Result<T> {
-        let mut journal = Follower::new(self.testbed.state(), Console::new(true));
-        let mut asked_at = 0;
-        for _ in 0..MAX_REQUESTS {
-            let is_next = |entry: &Entry| entry.seq > asked_at && matches!(entry.record, Record::Requested { .. });
-            let entry = journal.until("approval is requested", TIMEOUT, || None, is_next).await?;
-            let Record::Requested { request } = entry.record else { bail!("not a request") };
-            asked_at = entry.seq;
-            let failure = tokio::select! {
-                biased;
-                ended = until_interrupted(&mut journal, asked_at) => ended.map(|()| None)?,
-                result = act(&request) => match result {
-                    Ok(value) => return Ok(value),
-                    Err(error) => Some(error),
-                },
-            };
-            // `act` may notice the end of the request before the journal is read again.
-            journal.refresh()?;
-            if let Some(error) = failure
-                && !is_interrupted(records_after(&journal, asked_at))?
-            {
-                return Err(error);
-            }
-            eprintln!("the machine paused during {}; the next request is used", request.id);
+/// Waits for an approval request of the daemon with this state directory, and calls `act` with it. If a late reading or a failed
+/// self-check ends the request or its run before `act` returns, `act` starts again with the next request.
+///
+/// # Errors
+/// If `act` fails, or if the request or its run ends for another reason.
+pub async fn with_open_request<T>(state: &Path, mut act: impl AsyncFnMut(Request) -> Result<T>) -> Result<T> {
+    let mut journal = follower(state);
+    let mut asked_at = 0;
+    for _ in 0..MAX_REQUESTS {
+        let is_next = |entry: &Entry| entry.seq > asked_at && matches!(entry.record, Record::Requested { .. });
+        let entry = journal.until("approval is requested", TIMEOUT, || None, is_next).await?;
+        let Record::Requested { request } = entry.record else { bail!("not a request") };
+        let id = request.id.clone();
+        asked_at = entry.seq;
+        let failure = tokio::select! {
+            biased;
+            ended = until_interrupted(&mut journal, asked_at) => ended.map(|()| None)?,
+            result = act(*request) => match result {
+                Ok(value) => return Ok(value),
+                Err(error) => Some(error),
+            },
+        };
+        // `act` may notice the end of the request before the journal is read again.
+        journal.refresh()?;
+        let why = interruption(records_after(&journal, asked_at))?;
+        match (why, failure) {
+            (None, Some(error)) => return Err(error),
+            (_, Some(error)) => eprintln!("the answer to {id} failed: {error:#}"),
+            (_, None) => {}
         }
-        bail!("the machine paused during each of {MAX_REQUESTS} requests")
+        eprintln!("{id} was interrupted, and the next request is used: {}", why.unwrap_or_default());
     }
+    bail!("late readings or failed self-checks interrupted {MAX_REQUESTS} requests in a row")
+}
+
+/// Waits until a run of the daemon with this state directory has succeeded.
+///
+/// # Errors
+/// If a run gets stuck, or none succeeds in time.
+pub async fn until_a_run_succeeds(state: &Path) -> Result<()> {
+    let is_over = |entry: &Entry| {
+        matches!(entry.record, Record::RunEnded { ending: Ending::Succeeded, .. } | Record::Stuck { .. })
+    };
+    let entry = follower(state).until("a run succeeds", TIMEOUT, || None, is_over).await?;
+    ensure!(matches!(entry.record, Record::RunEnded { .. }), "the run is stuck: {:?}", entry.record);
+    Ok(())
+}
+
+/// A follower that prints nothing.
+fn follower(state: &Path) -> Follower {
+    Follower::new(state.to_owned(), Console::new(true))
 }
 
 async fn until_interrupted(journal: &mut Follower, asked_at: u64) -> Result<()> {
     let mut ticks = ticks();
-    while !is_interrupted(records_after(journal, asked_at))? {
+    while interruption(records_after(journal, asked_at))?.is_none() {
         ticks.tick().await;
         journal.refresh()?;
     }
@@ -66,32 +85,31 @@ fn records_after(journal: &Follower, seq: u64) -> impl Iterator<Item = &Record> 
     journal.entries().iter().filter(move |entry| entry.seq > seq).map(|entry| &entry.record)
 }
 
-/// Whether the records after a request show that it was withdrawn, or that the run which it allowed was cancelled. That is an error
-/// unless a pause came first.
-fn is_interrupted<'a>(records: impl IntoIterator<Item = &'a Record>) -> Result<bool> {
-    let (mut has_paused, mut is_answered) = (false, false);
+/// Why a request was withdrawn, or the run that it allowed was cancelled, according to the records after it. That is an error unless
+/// a reading was late or the self-check failed at that moment.
+fn interruption<'a>(records: impl IntoIterator<Item = &'a Record>) -> Result<Option<&'a str>> {
+    let (mut late_probes, mut self_check_fails, mut is_answered) = (BTreeSet::new(), false, false);
     for record in records {
-        let why = match record {
-            Record::Voided { why, .. } => why,
-            Record::RunEnded { ending: Ending::Stopped { why }, .. } if is_answered => why,
-            other => {
-                has_paused |= shows_pause(other);
-                is_answered |= matches!(other, Record::Answered { .. });
-                continue;
+        match record {
+            Record::Signal { probe, to: Reading::Unknown(Reason::Late | Reason::Stale), .. } => {
+                late_probes.insert(probe);
             }
-        };
-        ensure!(has_paused, "the request or its run ended although no reading was late: {why}");
-        return Ok(true);
+            Record::Signal { probe, .. } => {
+                late_probes.remove(probe);
+            }
+            Record::SelfCheckFailure { why } => self_check_fails = why.is_some(),
+            Record::Answered { .. } => is_answered = true,
+            // That run was prepared for an earlier request.
+            Record::RunStopping { .. } if !is_answered => {}
+            Record::Voided { why, .. } | Record::RunStopping { why, .. } => {
+                let is_excused = self_check_fails || !late_probes.is_empty();
+                ensure!(is_excused, "the request or its run ended although no reading was late: {why}");
+                return Ok(Some(why));
+            }
+            _ => {}
+        }
     }
-    Ok(false)
-}
-
-fn shows_pause(record: &Record) -> bool {
-    matches!(
-        record,
-        Record::SelfCheckFailure { why: Some(_) }
-            | Record::Signal { to: Reading::Unknown(Reason::Late | Reason::Stale), .. }
-    )
+    Ok(None)
 }
 
 #[cfg(test)]
@@ -109,26 +127,26 @@ mod tests {
     }
 
     #[test]
-    fn only_an_earlier_pause_excuses_a_withdrawal() {
+    fn only_a_reading_that_is_still_late_excuses_a_withdrawal() {
         let late = probe_becomes(Reading::Unknown(Reason::Late));
+        let in_time = probe_becomes(Reading::Down(Reason::Refused));
 
-        assert!(!is_interrupted([&late]).unwrap());
-        assert!(is_interrupted([&late, &withdrawn()]).unwrap());
-        assert!(is_interrupted([&withdrawn(), &late]).is_err());
-        assert!(is_interrupted([&probe_becomes(Reading::Up), &withdrawn()]).is_err());
+        assert_eq!(interruption([&late]).unwrap(), None);
+        assert_eq!(interruption([&late, &withdrawn()]).unwrap(), Some("the probes changed"));
+        assert!(interruption([&withdrawn(), &late]).is_err());
+        assert!(interruption([&late, &in_time, &withdrawn()]).is_err());
     }
 
     #[test]
     fn a_cancelled_run_counts_only_after_the_answer() {
-        let paused = Record::SelfCheckFailure { why: Some("a stall".into()) };
+        let [fails, passes] = [Some("a stall".into()), None].map(|why| Record::SelfCheckFailure { why });
         let answer = Answer::Approved { accept_unfenced: None, accept_loss_ms: None, reason: None };
         let answered =
             Record::Answered { pair: "nexus".into(), request: "nexus-req1".into(), by: "maria".into(), answer };
-        let ending = Ending::Stopped { why: "the recheck failed".into() };
-        let cancelled = Record::RunEnded { pair: "nexus".into(), run: "nexus-1".into(), ending };
+        let cancelled = Record::RunStopping { pair: "nexus".into(), run: "nexus-1".into(), why: "recheck".into() };
 
-        assert!(is_interrupted([&answered, &paused, &cancelled]).unwrap());
-        assert!(is_interrupted([&answered, &cancelled]).is_err());
-        assert!(!is_interrupted([&cancelled]).unwrap(), "it was prepared for an earlier request");
+        assert_eq!(interruption([&answered, &fails, &cancelled]).unwrap(), Some("recheck"));
+        assert!(interruption([&answered, &fails, &passes, &cancelled]).is_err());
+        assert_eq!(interruption([&cancelled]).unwrap(), None);
     }
 }

@@ -31,7 +31,7 @@ use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
 
 /// A running scenario.
-pub type ScenarioFuture = Pin<Box<dyn Future<Output = anyhow::Result<Table>> + Send>>;
+pub type ScenarioFuture = Pin<Box<dyn Future<Output = anyhow::Result<Table>>>>;
 
 /// One scenario.
 pub struct Scenario {

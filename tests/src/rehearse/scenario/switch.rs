@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use http::StatusCode;
-use understudy_core::{Record, Role};
+use understudy_core::{Record, Request, Role};
 use understudy_fakes::dns::Zone;
 use understudy_fakes::effects::{Kind, Ledger};
 use understudy_fakes::port::{Port, loopback};
 use understudy_fakes::web;
 
 use crate::rehearse::console::Console;
+use crate::rehearse::request::{until_a_run_succeeds, with_open_request};
 use crate::rehearse::short::Short;
 use crate::rehearse::table::Table;
 
@@ -108,10 +109,14 @@ pub async fn switch(directory: PathBuf, console: Console) -> anyhow::Result<Tabl
 
     short.mark_fault("the service at east dies");
     east.kill().await;
-    let asked = short.until("an operator is asked", |record| matches!(record, Record::Requested { .. })).await?;
-    let Record::Requested { request } = asked else { bail!("not a question") };
-    routes_to(&zone, &east).await.context("before anybody has said yes")?;
-    short.run_cli(&["approve", request.id.as_str()]).await?;
+    short.until("an operator is asked", |record| matches!(record, Record::Requested { .. })).await?;
+    let state = directory.join("state");
+    let approve = async |request: Request| {
+        routes_to(&zone, &east).await.context("before anybody has approved")?;
+        short.run_cli(&["approve", request.id.as_str()]).await?;
+        until_a_run_succeeds(&state).await
+    };
+    with_open_request(&state, approve).await?;
     short.until("west is active", |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
     routes_to(&zone, &west).await?;
 
