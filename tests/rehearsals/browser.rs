@@ -57,7 +57,7 @@ async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
         mark(&phone).await;
         phone.reads("Completed, but the fencing of east was not confirmed", RUN).await
     };
-    with_open_request(&outage.rehearsal.testbed.state(), approve).await.unwrap();
+    with_open_request(&outage.rehearsal.testbed.state(), SOON, approve).await.unwrap();
     is_the_same_page(&phone).await;
     phone.reads("Last run", NOW).await.unwrap();
     becomes(&phone, "Unprotected").await;
@@ -94,9 +94,9 @@ async fn answered_by_link(person: Person) {
         }
         person.opens(link, APPROVER).await
     };
-    with_open_request(&rehearsal.testbed.state(), answer).await.unwrap();
+    with_open_request(&rehearsal.testbed.state(), SOON, answer).await.unwrap();
 
-    until_a_run_succeeds(&rehearsal.testbed.state()).await.unwrap();
+    until_a_run_succeeds(&rehearsal.testbed.state(), NOW).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,7 +121,7 @@ async fn a_viewer_reads_the_question_and_can_not_answer_it() {
         ensure!(viewer.run(QUESTION).await? == question, "the question is not open any more");
         Ok(())
     };
-    with_open_request(&outage.rehearsal.testbed.state(), forge).await.unwrap();
+    with_open_request(&outage.rehearsal.testbed.state(), SOON, forge).await.unwrap();
 }
 
 const QUESTION: &str = "return document.querySelector('[id^=question-]').id";
@@ -169,7 +169,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
         browser.click("[value=approve]").await?;
         browser.reads("Retry the step", RUN).await
     };
-    with_open_request(&outage.rehearsal.testbed.state(), approve).await.unwrap();
+    with_open_request(&outage.rehearsal.testbed.state(), SOON, approve).await.unwrap();
 
     faults.extend(check(browser, "run", &pair).await);
     outage.rehearsal.testbed.world.balancer.set_fault(Fault::None);
@@ -336,7 +336,7 @@ impl Outage {
 
     /// Goes from the overview to the open approval request.
     async fn open_question(&self, browser: &Browser) -> anyhow::Result<()> {
-        // The overview is loaded only after an interrupted try. Otherwise it has updated itself.
+        // On the first try the overview is open already, and must show the request without a reload.
         if browser.run("return location.pathname").await? != "/" {
             browser.go(&self.address()).await?;
         }

@@ -16,6 +16,7 @@ use understudy_tests::rehearse::request::{until_a_run_succeeds, with_open_reques
 use understudy_tests::rehearse::testbed::TestbedOptions;
 
 const SOON: Duration = Duration::from_secs(25);
+const RUN: Duration = Duration::from_secs(45);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_is_read_answered_and_followed_on_the_page() {
@@ -40,10 +41,10 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
         let answer = format!("request={}&answer=approve&unfenced=yes&reason=the+power+is+off", request.id);
         let status = browser.post(&format!("{path}/answer"), &answer).await;
         ensure!(status == StatusCode::SEE_OTHER, "the answer got the status {status}");
-        until_a_run_succeeds(&state).await?;
+        until_a_run_succeeds(&state, RUN).await?;
         Ok(answer)
     };
-    let answer = with_open_request(&state, approve).await;
+    let answer = with_open_request(&state, SOON, approve).await;
     let answer = answer.unwrap_or_else(|error| panic!("{error:#}\n{}", rehearsal.log_tail()));
     rehearsal.journal.refresh().expect("the journal can be read");
 

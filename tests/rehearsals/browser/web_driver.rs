@@ -80,7 +80,8 @@ impl Browser {
     /// # Errors
     /// If there is none, or it does not start.
     pub async fn open(screen: Screen, language: &str) -> anyhow::Result<Self> {
-        // The task finishes even if the caller gives up. A browser whose start is interrupted would keep running.
+        // An interrupted start would leave Chromium running. This task finishes the start even if the caller
+        // gives up, and the browser is then dropped and closed.
         tokio::spawn(Self::start(screen, language.to_owned())).await?
     }
 

@@ -14,8 +14,6 @@ use understudy_core::{Ending, Reading, Reason, Record, Request};
 use crate::follow::{Follower, ticks};
 use crate::rehearse::console::Console;
 
-/// The limit for each wait.
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// A machine that pauses during so many requests in a row cannot run the test.
 const MAX_REQUESTS: usize = 6;
 
@@ -23,13 +21,17 @@ const MAX_REQUESTS: usize = 6;
 /// self-check ends the request or its run before `act` returns, `act` starts again with the next request.
 ///
 /// # Errors
-/// If `act` fails, or if the request or its run ends for another reason.
-pub async fn with_open_request<T>(state: &Path, mut act: impl AsyncFnMut(Request) -> Result<T>) -> Result<T> {
+/// If no request comes `within` that time, if `act` fails, or if the request or its run ends for another reason.
+pub async fn with_open_request<T>(
+    state: &Path,
+    within: Duration,
+    mut act: impl AsyncFnMut(Request) -> Result<T>,
+) -> Result<T> {
     let mut journal = follower(state);
     let mut asked_at = 0;
     for _ in 0..MAX_REQUESTS {
         let is_next = |entry: &Entry| entry.seq > asked_at && matches!(entry.record, Record::Requested { .. });
-        let entry = journal.until("approval is requested", TIMEOUT, || None, is_next).await?;
+        let entry = journal.until("approval is requested", within, || None, is_next).await?;
         let Record::Requested { request } = entry.record else { bail!("not a request") };
         let id = request.id.clone();
         asked_at = entry.seq;
@@ -58,11 +60,11 @@ pub async fn with_open_request<T>(state: &Path, mut act: impl AsyncFnMut(Request
 ///
 /// # Errors
 /// If a run gets stuck, or none succeeds in time.
-pub async fn until_a_run_succeeds(state: &Path) -> Result<()> {
+pub async fn until_a_run_succeeds(state: &Path, within: Duration) -> Result<()> {
     let is_over = |entry: &Entry| {
         matches!(entry.record, Record::RunEnded { ending: Ending::Succeeded, .. } | Record::Stuck { .. })
     };
-    let entry = follower(state).until("a run succeeds", TIMEOUT, || None, is_over).await?;
+    let entry = follower(state).until("a run succeeds", within, || None, is_over).await?;
     ensure!(matches!(entry.record, Record::RunEnded { .. }), "the run is stuck: {:?}", entry.record);
     Ok(())
 }
@@ -99,7 +101,7 @@ fn interruption<'a>(records: impl IntoIterator<Item = &'a Record>) -> Result<Opt
             }
             Record::SelfCheckFailure { why } => self_check_fails = why.is_some(),
             Record::Answered { .. } => is_answered = true,
-            // That run was prepared for an earlier request.
+            // A run that is cancelled before the answer was prepared for an earlier request.
             Record::RunStopping { .. } if !is_answered => {}
             Record::Voided { why, .. } | Record::RunStopping { why, .. } => {
                 let is_excused = self_check_fails || !late_probes.is_empty();

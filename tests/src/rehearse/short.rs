@@ -18,7 +18,7 @@ use crate::rehearse::console::Console;
 use crate::rehearse::table::Table;
 
 /// The limit for every wait.
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 /// The receiver address in every short file.
 const RECEIVER: &str = "http://alertmanager.example.org:9093";
 

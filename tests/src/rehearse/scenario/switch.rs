@@ -13,7 +13,7 @@ use understudy_fakes::web;
 
 use crate::rehearse::console::Console;
 use crate::rehearse::request::{until_a_run_succeeds, with_open_request};
-use crate::rehearse::short::Short;
+use crate::rehearse::short::{Short, TIMEOUT};
 use crate::rehearse::table::Table;
 
 const FILE: &str = include_str!("../../../../config/switch.yaml");
@@ -114,9 +114,9 @@ pub async fn switch(directory: PathBuf, console: Console) -> anyhow::Result<Tabl
     let approve = async |request: Request| {
         routes_to(&zone, &east).await.context("before anybody has approved")?;
         short.run_cli(&["approve", request.id.as_str()]).await?;
-        until_a_run_succeeds(&state).await
+        until_a_run_succeeds(&state, TIMEOUT).await
     };
-    with_open_request(&state, approve).await?;
+    with_open_request(&state, TIMEOUT, approve).await?;
     short.until("west is active", |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
     routes_to(&zone, &west).await?;
 
